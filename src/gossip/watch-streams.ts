@@ -1,6 +1,6 @@
 // Long-lived streams that carry pings to and from watched members.
 
-import { messageOf, type NodeId } from "../lib/index.ts";
+import { type NodeId, toError } from "../lib/index.ts";
 import { awaitPeer, NetworkError, type PeerNetwork, type PeerStream } from "../transport/index.ts";
 
 const watchProtocol = "/skein/watch/1";
@@ -160,7 +160,7 @@ class PingStream {
         this.#settle(true);
       }
     } catch (error) {
-      broken = error instanceof Error ? error : new Error(messageOf(error));
+      broken = toError(error);
     }
     if (this.#hasEnded) return;
     const hadPendingPing = this.#waiting !== undefined;

@@ -1,9 +1,10 @@
 // Combines this node's flags with the cluster's settings.
 
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { Cell, codeOf, type Logger, messageOf, type ReadableCell } from "../lib/index.ts";
+import { Cell, type Logger, messageOf, type ReadableCell } from "../lib/index.ts";
 import { writeFileAtomicSync } from "../lib/io/atomic-file.ts";
+import { tryReadJson } from "../lib/io/read-file.ts";
+import { omitUndefined } from "../lib/omit-undefined.ts";
 import {
   clusterSettingsName,
   hiddenPart,
@@ -66,14 +67,10 @@ export function followSharedSettings(deps: Deps): ReadableCell<SharedSettings> {
 }
 
 function loadSaved({ path, clusterId, logger }: Deps): Saved {
-  try {
-    const saved = savedSchema.parse(JSON.parse(readFileSync(path, "utf8")));
-    if (saved.clusterId === clusterId) return saved;
-  } catch (error) {
-    if (codeOf(error) !== "ENOENT")
-      logger.warn({ path, error: messageOf(error) }, "ignoring the saved settings of the cluster");
-  }
-  return { clusterId, index: 0, values: {} };
+  const saved = tryReadJson(path, savedSchema, (error) =>
+    logger.warn({ path, error: messageOf(error) }, "ignoring the saved settings of the cluster"),
+  );
+  return saved?.clusterId === clusterId ? saved : { clusterId, index: 0, values: {} };
 }
 
 /**
@@ -88,7 +85,7 @@ export function normalizeValues(values: SettingValues): SettingValues {
     trustedProxy: trustedProxy?.split(","),
     dnsHookZone: dnsHookZone?.split(","),
   };
-  return formatValues(readSettings(withoutUndefined(flags), {}));
+  return formatValues(readSettings(omitUndefined(flags), {}));
 }
 
 /** This node's flags as the other nodes see them: without a password, and of limited length. */
@@ -108,7 +105,7 @@ function formatValues(settings: Settings): SettingValues {
     list && [...new Set(list)].toSorted().join();
   const formatListOrOff = (list: readonly (string | number)[] | undefined) =>
     list?.length === 0 ? settingOff : formatList(list);
-  return withoutUndefined({
+  return omitUndefined({
     trustedProxy: formatListOrOff(settings.trustedProxies),
     proxyProtocol: formatListOrOff(settings.proxyProtocolPorts),
     issuer: settings.issuer,
@@ -143,9 +140,4 @@ function parseValues(values: SettingValues) {
     outboundNoProxy: values.outboundNoProxy?.split(","),
     outboundCaFile: values.outboundCaFile,
   };
-}
-
-function withoutUndefined<Fields extends object>(fields: Fields) {
-  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries) as { [Key in keyof Fields]?: NonNullable<Fields[Key]> };
 }

@@ -1,7 +1,7 @@
 // Starts the node's blob store, with replication and garbage collection.
 
 import { abortOnDispose, selectChanges, startController } from "../lib/index.ts";
-import { templatesByService } from "../model/state/index.ts";
+import { nodeName, templatesByService } from "../model/state/index.ts";
 import { valueSetsInBlobs } from "../model/state/secrets/value-sets.ts";
 import { ContentService } from "../transport/blobs/index.ts";
 import { openFileBlobStore } from "../transport/blobs/io/file-store.ts";
@@ -24,7 +24,7 @@ export async function startBlobs(
     store: await openFileBlobStore(paths.content),
     network,
     voters,
-    nameOf: (node) => state.get().nodes.get(node)?.name ?? node,
+    nameOf: (node) => nodeName(state.get(), node),
     clock,
     signal,
   });

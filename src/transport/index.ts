@@ -1,6 +1,6 @@
 /** The transport for all communication between daemons. Its adapters are under `io/`. */
-export { awaitPeer, NetworkError, type NetworkErrorCode } from "./errors.ts";
-export { createMemoryNetwork, type MemoryLatency, type MemoryNetwork } from "./memory-network.ts";
+export { awaitPeer, NetworkError } from "./errors.ts";
+export { createMemoryNetwork, type MemoryNetwork } from "./memory-network.ts";
 export type { NodeSigner } from "./node-signer.ts";
 export { PeerCodec } from "./peer-codec.ts";
 export type { PeerNetwork, PeerStream, TrafficClass } from "./peer-network.ts";

@@ -1,6 +1,14 @@
 // An in-memory peer network with partitions and latency, for tests and the simulator.
 
-import { type Abortable, Cell, type Clock, codeOf, messageOf, type NodeId } from "../lib/index.ts";
+import {
+  type Abortable,
+  Cell,
+  type Clock,
+  codeOf,
+  messageOf,
+  type NodeId,
+  toError,
+} from "../lib/index.ts";
 import { awaitPeer, NetworkError, toAbortError } from "./errors.ts";
 import { checkSize, maxBodyBytes, maxMessageBytes } from "./limits.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "./memory-stream.ts";
@@ -214,7 +222,7 @@ class MemoryNode implements PeerNetwork {
     try {
       await handler(from, pair.acceptor);
     } catch (error) {
-      pair.acceptor.abort(error instanceof Error ? error : new Error(messageOf(error)));
+      pair.acceptor.abort(toError(error));
     }
   }
 

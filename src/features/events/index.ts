@@ -24,8 +24,8 @@ export {
 } from "./observed-cluster-events.ts";
 export { taskEventFields, taskStatusEvents } from "./observed-task-events.ts";
 export { reconstructPastState } from "./past-state.ts";
-export { type PendingEventSource, PendingWatch } from "./pending-watch.ts";
-export { type EventReason, type EventType, eventReasons } from "./reasons.ts";
+export { PendingWatch } from "./pending-watch.ts";
+export { eventReasons } from "./reasons.ts";
 export {
   type EventSelection,
   isInNamespaces,

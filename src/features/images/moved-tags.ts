@@ -10,6 +10,7 @@ import {
 } from "../../model/spec/index.ts";
 import {
   type ClusterState,
+  nodeName,
   type Observations,
   sameValue,
   serviceKeyOf,
@@ -83,7 +84,7 @@ async function describeMovedTag(
   if (containerId === undefined || (await isCreatedFrom(containerId, image, { signal })))
     return undefined;
   const key = serviceKeyOf(subject.spec);
-  const node = facts.state.nodes.get(facts.self)?.name ?? facts.self;
+  const node = nodeName(facts.state, facts.self);
   if (image.startsWith("/")) {
     return `On ${node}, ${image} has changed since ${key} was started. To run the new version: skein restart ${key}`;
   }

@@ -4,11 +4,7 @@
  */
 
 export { ChangeQueue, ChangeQueueError, maxQueuedChanges } from "./change-queue.ts";
-export {
-  type ChangeOutcome,
-  ChangeSubmitter,
-  type ChangeSubmitterOptions,
-} from "./change-submitter.ts";
+export { type ChangeOutcome, ChangeSubmitter } from "./change-submitter.ts";
 export {
   affectedNamespaces,
   affectedServices,

@@ -3,7 +3,7 @@ import type { NodeId } from "../../lib/index.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import type { ClusterStore } from "../../model/state/index.ts";
+import { type ClusterStore, nodeName } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 
 /**
@@ -23,7 +23,7 @@ export function watchDigests({
   readonly store: Pick<ClusterStore, "state" | "digest" | "digestAt">;
 }): Disposable & { warnings(): readonly NodeWarning[]; hasDiverged(): boolean } {
   const differing = new Map<NodeId, number>();
-  const nameOf = (node: NodeId) => store.state.get().nodes.get(node)?.name ?? node;
+  const nameOf = (node: NodeId) => nodeName(store.state.get(), node);
 
   let { reports } = observations.get();
 

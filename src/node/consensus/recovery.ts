@@ -10,6 +10,7 @@ import {
   checkVersionGates,
   encodeCommand,
   neededVolumesOn,
+  nodeName,
   noObservations,
   storageLeftOn,
 } from "../../model/state/index.ts";
@@ -97,7 +98,7 @@ export class QuorumRecovery {
   #findBlocker(positions: ReadonlyMap<NodeId, EntryId>): string | undefined {
     const { raft, self, state } = this.#options;
     const { leader, voters, votersOutgoing } = raft.status.get();
-    const name = (node: NodeId) => state.get().nodes.get(node)?.name ?? node;
+    const name = (node: NodeId) => nodeName(state.get(), node);
     if (leader !== undefined) {
       return `The cluster has a leader (${name(leader)}). There is nothing to recover.`;
     }

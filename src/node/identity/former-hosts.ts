@@ -1,14 +1,14 @@
 // Stores the addresses that this node has advertised and then lost.
 
-import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { type Logger, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
+import { tryReadJson } from "../../lib/io/read-file.ts";
 import type { FormerHosts } from "./address-selector.ts";
 
 /** The list is only a preference, so neither a corrupt file nor a full disk stops the daemon. */
 export function openFormerHosts(file: string, logger: Logger): FormerHosts {
-  let hosts = readHosts(file);
+  let hosts: readonly string[] = tryReadJson(file, z.array(z.string())) ?? [];
   return {
     get: () => hosts,
     set: (next) => {
@@ -23,12 +23,4 @@ export function openFormerHosts(file: string, logger: Logger): FormerHosts {
       }
     },
   };
-}
-
-function readHosts(file: string): readonly string[] {
-  try {
-    return z.array(z.string()).parse(JSON.parse(readFileSync(file, "utf8")));
-  } catch {
-    return [];
-  }
 }

@@ -1,11 +1,11 @@
 // What a node remembers of its host's ports. It is on disk, because after a reboot Skein may start
 // before the programs that own them.
 
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { Cell, codeOf, type Logger, messageOf } from "../../lib/index.ts";
+import { Cell, type Logger, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 import type { ListenAddress } from "../../lib/io/inherited-sockets.ts";
+import { tryReadJson } from "../../lib/io/read-file.ts";
 import { parseBindAddress } from "../../model/spec/network/port-address.ts";
 
 const hostPortSchema = z.object({
@@ -32,16 +32,13 @@ export function toHostPort({ protocol, host, port }: ListenAddress): HostPort {
 
 /** Reads the history, and saves each change to it. */
 export function openPortHistory(file: string, logger: Logger): Cell<PortHistory> {
-  const history = new Cell<PortHistory>({ ssh: [], foreign: [] });
-  try {
-    history.set(historySchema.parse(JSON.parse(readFileSync(file, "utf8"))));
-  } catch (error) {
-    if (codeOf(error) !== "ENOENT")
-      logger.warn(
-        { file, error: messageOf(error) },
-        "cannot read which ports the host's programs use, and will detect them again; check that those programs run",
-      );
-  }
+  const stored = tryReadJson(file, historySchema, (error) =>
+    logger.warn(
+      { file, error: messageOf(error) },
+      "cannot read which ports the host's programs use, and will detect them again; check that those programs run",
+    ),
+  );
+  const history = new Cell<PortHistory>(stored ?? { ssh: [], foreign: [] });
   history.subscribe(() => {
     try {
       writeFileAtomicSync(file, JSON.stringify(history.get()));

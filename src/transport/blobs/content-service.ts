@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
 import { type BlobRef, type Bytes, blobRefSchema } from "../../lib/blob-ref.ts";
-import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
+import { codeOf, ignoreCodes, messageOf, type NodeId } from "../../lib/index.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../index.ts";
 import { ContentError } from "./errors.ts";
 import { BlobFetcher, type BlobFetcherOptions, type FetchOptions } from "./fetcher.ts";
@@ -111,9 +111,7 @@ export class ContentService {
 
   /** Fetches the blobs that this node must keep, and records those that no node has. */
   async replicate(blobs: readonly BlobRef[], options: Abortable): Promise<void> {
-    await this.fetchAll(blobs, options).catch((error: unknown) => {
-      if (codeOf(error) !== "not_found") throw error;
-    });
+    await this.fetchAll(blobs, options).catch(ignoreCodes("not_found"));
     this.#lost = new Set(blobs.map(({ digest }) => digest).filter((digest) => !this.has(digest)));
   }
 

@@ -2,7 +2,7 @@
 
 import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
-import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
+import { type Abortable, type NodeId, toError } from "../../lib/index.ts";
 import { fireSlackTimers, timeoutSignal } from "../../lib/io/system.ts";
 import { awaitPeer, brokenStreamError, toAbortError } from "../errors.ts";
 import { checkSize, closeTimeoutMs, maxFrameBytes, peerFrameFormat } from "../limits.ts";
@@ -139,7 +139,7 @@ export class FramedStream implements PeerStream {
         this.#unreadBytes += payload.byteLength;
       }
     } catch (error) {
-      this.abort(error instanceof Error ? error : new Error(messageOf(error)));
+      this.abort(toError(error));
       return;
     }
     this.#pauseIfFull();

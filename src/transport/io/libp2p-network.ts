@@ -14,6 +14,7 @@ import {
   nodeId,
   type Random,
   type ReadableCell,
+  toError,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { awaitPeer, NetworkError, toAbortError } from "../errors.ts";
@@ -283,7 +284,7 @@ export class Libp2pNetwork implements PeerNetwork {
       try {
         await handler(from, new FramedStream(stream, from));
       } catch (error) {
-        stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+        stream.abort(toError(error));
       }
     });
   }

@@ -1,7 +1,8 @@
 // Reads the files that hold a node's identity and credentials, with a remedy if one is corrupt or
 // missing.
 
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import type { z } from "zod";
 import { CodedError } from "../../lib/index.ts";
 import { rejoinCommand } from "../../lib/rejoin-command.ts";
 
@@ -20,6 +21,12 @@ export function readStateFile<Value>(
     const problem = content.byteLength === 0 ? "it is empty" : "its content is unreadable";
     throw new CodedError("damaged_file", `${file} is corrupt: ${problem}. ${remedy}`, { cause });
   }
+}
+
+/** Like {@link readStateFile}, for JSON. Returns undefined if the file does not exist. */
+export function readJsonStateFile<Value>(file: string, schema: z.ZodType<Value>, remedy?: string) {
+  if (!existsSync(file)) return undefined;
+  return readStateFile(file, (content) => schema.parse(JSON.parse(content.toString())), remedy);
 }
 
 /** Creates the error for a file that is missing although its related files exist. */

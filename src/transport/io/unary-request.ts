@@ -11,6 +11,7 @@ import {
   type NodeId,
   nodeId,
   onAbort,
+  toError,
 } from "../../lib/index.ts";
 import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
 import { NetworkError, toAbortError } from "../errors.ts";
@@ -76,7 +77,7 @@ export async function sendUnaryRequest(
     await open.frames.write(body, bounded);
     envelope = decodeEnvelope((await open.frames.read(bounded)).subarray());
   } catch (error) {
-    open?.stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+    open?.stream.abort(toError(error));
     if (error instanceof NetworkError) throw error;
     if (limit.signal.aborted) throw toAbortError(limit.signal, peer);
     throw toStreamError(error, { peer, protocol });
@@ -140,7 +141,7 @@ export async function serveUnaryRequest(
     await server.respond(await server.receiveWithin(receiveMs), { isKeptOpen: false });
     await server.close();
   } catch (error) {
-    stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+    stream.abort(toError(error));
   }
 }
 
@@ -162,7 +163,7 @@ export async function serveUnaryRequests(
     while (await server.serveNext(caller.isAdmitted));
     await server.close();
   } catch (error) {
-    stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+    stream.abort(toError(error));
   } finally {
     kept.delete(stream.protocol);
   }

@@ -4,7 +4,7 @@ import "../../../transport/io/pki/reflect-metadata.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
 import { z } from "zod";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { ignoreCodes, messageOf } from "../../../lib/index.ts";
 import { createProxyAgent, hasOutboundProxy, loadOutboundTrust } from "../../../lib/io/outbound.ts";
 import { parseRetryAfter } from "../../../lib/io/retry-after.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -86,9 +86,7 @@ export async function callIssuer<T>(signal: AbortSignal, calls: () => Promise<T>
   }
 }
 
-export function ignoreRefused(error: unknown): undefined {
-  if (codeOf(error) !== "refused") throw error;
-}
+export const ignoreRefused = ignoreCodes("refused");
 
 /** Builds the error for an order, or another request, that has failed permanently. */
 export function orderRejectedError(problem: unknown, subject = "order"): CertificateError {

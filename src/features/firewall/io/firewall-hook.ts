@@ -1,6 +1,5 @@
 // Runs the operator's `--firewall-hook` program, which manages an external firewall.
 
-import { existsSync } from "node:fs";
 import { z } from "zod";
 import type { FirewallPort } from "../../../api/contract/index.ts";
 import { firewallPortSchema } from "../../../api/contract/network/firewall.ts";
@@ -9,7 +8,7 @@ import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { runCommand } from "../../../lib/io/run-command.ts";
 import { systemClock } from "../../../lib/io/system.ts";
 import { sameValue } from "../../../model/state/index.ts";
-import { readStateFile } from "../../../transport/io/state-file.ts";
+import { readJsonStateFile } from "../../../transport/io/state-file.ts";
 
 const timeoutMs = 60_000;
 
@@ -31,15 +30,13 @@ export class FirewallHook {
   /**
    * Every port that the hook may have opened, including in a failed run or under an earlier daemon.
    */
-  #mayBeOpen: readonly FirewallPort[] = [];
+  #mayBeOpen: readonly FirewallPort[];
   #lastSent: HookInput | undefined;
 
   constructor(program: string, file: string) {
     this.#program = program;
     this.#file = file;
-    if (!existsSync(file)) return;
-    const parse = (content: Buffer) => z.array(firewallPortSchema).parse(JSON.parse(`${content}`));
-    this.#mayBeOpen = readStateFile(file, parse, "Remove it.");
+    this.#mayBeOpen = readJsonStateFile(file, z.array(firewallPortSchema), "Remove it.") ?? [];
   }
 
   /** Rejects if the program fails. The next call then sends the changes again. */

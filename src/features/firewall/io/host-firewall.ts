@@ -7,7 +7,7 @@ import { type Clock, messageOf } from "../../../lib/index.ts";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { diffNftTables, formatTableRemoval } from "../../../proxy/discovery/index.ts";
-import { readStateFile } from "../../../transport/io/state-file.ts";
+import { readJsonStateFile } from "../../../transport/io/state-file.ts";
 import { type FirewallExceptions, firewallExceptionsSchema } from "../exceptions.ts";
 import { buildFirewallTable, type FirewallRules, firewallTableName } from "../firewall-rules.ts";
 
@@ -38,13 +38,10 @@ export class HostFirewall {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#isManaged = existsSync(options.file);
-    if (!this.#isManaged) return;
-    this.#confirmed = readStateFile(
-      options.file,
-      (content) => fileSchema.parse(JSON.parse(content.toString())),
-      "Remove it, start the daemon, then: skein firewall enable",
-    ).confirmed;
+    const remedy = "Remove it, start the daemon, then: skein firewall enable";
+    const stored = readJsonStateFile(options.file, fileSchema, remedy);
+    this.#isManaged = stored !== undefined;
+    this.#confirmed = stored?.confirmed;
   }
 
   /** Whether this daemon manages a table. */

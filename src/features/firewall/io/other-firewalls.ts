@@ -1,7 +1,8 @@
 // Reads the rules of the host's other firewalls from the kernel. The commands of ufw and firewalld
 // would each start a Python interpreter.
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { tryReadFile } from "../../../lib/io/read-file.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import type { PacketFilter } from "../blocked/packet-filter.ts";
 import { parseIptables } from "../blocked/parse-iptables.ts";
@@ -9,11 +10,9 @@ import { listInputTables, parseNftables } from "../blocked/parse-nftables.ts";
 
 export function detectManager(): "absent" | "inactive" | "active" {
   if (existsSync("/run/firewalld")) return "active";
-  try {
-    return /^ENABLED=yes/m.test(readFileSync("/etc/ufw/ufw.conf", "utf8")) ? "active" : "inactive";
-  } catch {
-    return existsSync("/etc/firewalld") ? "inactive" : "absent";
-  }
+  const ufw = tryReadFile("/etc/ufw/ufw.conf");
+  if (ufw !== undefined) return /^ENABLED=yes/m.test(ufw) ? "active" : "inactive";
+  return existsSync("/etc/firewalld") ? "inactive" : "absent";
 }
 
 /** Omits the rules of a tool that is missing, or that the daemon lacks the privilege for. */

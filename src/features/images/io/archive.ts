@@ -7,6 +7,7 @@ import { extract, pack } from "tar-stream";
 import { z } from "zod";
 import { parseImageIdentity } from "../../../agent/runtime/io/image-fingerprint.ts";
 import type { BlobRef, Bytes } from "../../../lib/blob-ref.ts";
+import { batchChunks } from "../../../lib/chunks.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import {
   type ImageManifest,
@@ -45,7 +46,8 @@ export async function readImageArchive(
     const { name, type, linkname } = entry.header;
     if (type === "symlink") links.set(name, posix.join(posix.dirname(name), linkname ?? ""));
     if (type === "file" && !unneeded.test(name))
-      files.set(name, await blobs.put(coalesceChunks(entry as Bytes), options));
+      // The engine sends chunks of 32 KiB, and each file write is a round trip to the thread pool.
+      files.set(name, await blobs.put(batchChunks(entry as Bytes, writeBytes), options));
     else entry.resume();
   }
   const file = (name: string) => {
@@ -63,22 +65,6 @@ export async function readImageArchive(
     config,
     layers: layers.map((diffId, index) => ({ ...file(Layers?.[index] ?? diffId), diffId })),
   };
-}
-
-/**
- * Coalesces the engine's 32 KiB chunks, because each file write is a round trip to the thread pool.
- */
-async function* coalesceChunks(bytes: Bytes): AsyncIterable<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of bytes) {
-    chunks.push(chunk);
-    size += chunk.byteLength;
-    if (size < writeBytes) continue;
-    yield Buffer.concat(chunks.splice(0));
-    size = 0;
-  }
-  yield Buffer.concat(chunks);
 }
 
 export async function readJsonBlob(

@@ -4,6 +4,7 @@ import type { PinImageOptions, PullOptions } from "../../../agent/runtime/index.
 import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
+import { nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { LayerSource } from "../layer-watch.ts";
 import type { PinOptions } from "../pin-images.ts";
@@ -51,5 +52,5 @@ export type ImageDeps = Pick<
 };
 
 export function localNodeName({ self, state }: ImageDeps): string {
-  return state.get().nodes.get(self)?.name ?? self;
+  return nodeName(state.get(), self);
 }

@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { codeOf, type Logger, messageOf } from "../../../lib/index.ts";
+import { type Logger, messageOf } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
+import { tryReadJson } from "../../../lib/io/read-file.ts";
 import { type ImageRecord, imageRecordSchema } from "../index.ts";
 
 const maxRefreshes = 1_000;
@@ -21,22 +21,16 @@ export class ImageLedger {
   readonly #file: string;
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
-  #refreshes: readonly (readonly [image: string, atMs: number])[] = [];
-  #builds: readonly (readonly [image: string, atMs: number, ...unknown[]])[] = [];
+  #refreshes: readonly (readonly [image: string, atMs: number])[];
+  #builds: readonly (readonly [image: string, atMs: number, ...unknown[]])[];
 
   constructor(file: string, logger: Logger) {
     this.#file = file;
     this.#logger = logger;
-    try {
-      const { images, refreshes, builds } = fileSchema.parse(
-        JSON.parse(readFileSync(file, "utf8")),
-      );
-      for (const record of images) this.#records.set(record.name, record);
-      this.#refreshes = refreshes;
-      this.#builds = builds;
-    } catch (error) {
-      if (codeOf(error) !== "ENOENT") this.#warn(error);
-    }
+    const stored = tryReadJson(file, fileSchema, (error) => this.#warn(error));
+    for (const record of stored?.images ?? []) this.#records.set(record.name, record);
+    this.#refreshes = stored?.refreshes ?? [];
+    this.#builds = stored?.builds ?? [];
   }
 
   all(): readonly ImageRecord[] {

@@ -21,32 +21,16 @@ export function works(type: string, fields: string, note?: string): Verdicts {
 }
 
 /** Marks fields without which the application still works. */
-export function warns(
-  type: string,
-  fields: string,
-  note: string,
-  except?: readonly unknown[],
-): Verdicts {
-  return forFields(type, fields, { level: "warns", note, ...(except && { except }) });
-}
+export const warns = markAs("warns");
 
 /** Marks fields that are accepted but will not work. They raise an alert while they are set. */
-export function alerts(
-  type: string,
-  fields: string,
-  note: string,
-  except?: readonly unknown[],
-): Verdicts {
-  return forFields(type, fields, { level: "alerts", note, ...(except && { except }) });
-}
+export const alerts = markAs("alerts");
 
-export function refused(
-  type: string,
-  fields: string,
-  note: string,
-  except?: readonly unknown[],
-): Verdicts {
-  return forFields(type, fields, { level: "refused", note, ...(except && { except }) });
+export const refused = markAs("refused");
+
+function markAs(level: Verdict["level"]) {
+  return (type: string, fields: string, note: string, except?: readonly unknown[]): Verdicts =>
+    forFields(type, fields, { level, note, ...(except && { except }) });
 }
 
 function forFields(type: string, fields: string, verdict: Verdict): Verdicts {

@@ -14,9 +14,9 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Container, containerLabels } from "../../../agent/runtime/index.ts";
-import { codeOf, type Logger, messageOf, type TaskId, taskId } from "../../../lib/index.ts";
+import { ignoreCodes, type Logger, messageOf, type TaskId, taskId } from "../../../lib/index.ts";
 import { writeFileAtomic } from "../../../lib/io/atomic-file.ts";
-import { openFile } from "../../../lib/io/open-file.ts";
+import { readTail } from "../../../lib/io/open-file.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { maxTerminationMessageBytes } from "../../../model/state/termination-messages.ts";
 import type { TaskMemory } from "../../secrets/io/task-memory.ts";
@@ -64,7 +64,8 @@ export class TerminationLogs {
   async read(run: Run): Promise<string> {
     const name = fileNameOf(run);
     const tail =
-      (await this.#save(run.taskId, name)) ?? (await readTail(join(this.#saved, run.taskId, name)));
+      (await this.#save(run.taskId, name)) ??
+      (await readMessage(join(this.#saved, run.taskId, name)));
     return tail?.toString() ?? "";
   }
 
@@ -106,7 +107,7 @@ export class TerminationLogs {
   /** Moves the end of a log to the disk, and returns it. Undefined if the log is not in memory. */
   async #save(task: TaskId, name: string): Promise<Buffer | undefined> {
     const path = join(this.#directoryOf(task), name);
-    const tail = await readTail(path);
+    const tail = await readMessage(path);
     if (tail?.length) {
       try {
         mkdirSync(join(this.#saved, task), { recursive: true, mode: 0o700 });
@@ -145,18 +146,8 @@ function removeOtherRuns(directory: string, next: string): void {
   }
 }
 
-async function readTail(path: string): Promise<Buffer | undefined> {
-  try {
-    await using file = await openFile(path);
-    const position = Math.max(0, (await file.stat()).size - maxTerminationMessageBytes);
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(maxTerminationMessageBytes), {
-      position,
-    });
-    return buffer.subarray(0, bytesRead);
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
-  }
+async function readMessage(path: string): Promise<Buffer | undefined> {
+  return (await readTail(path, maxTerminationMessageBytes).catch(ignoreCodes("ENOENT")))?.bytes;
 }
 
 function listNames(directory: string): readonly string[] {

@@ -12,6 +12,7 @@ import {
 } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { listRestoreSnapshots } from "../../../model/state/databases/restore-points.ts";
+import { nodeName } from "../../../model/state/index.ts";
 import { type GroupChange, updateGroup } from "../../../model/state/replication/group-commands.ts";
 import { groupsOf, snapshotName } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
@@ -53,7 +54,7 @@ export class LocalCopy {
   }
 
   nodeName(node: NodeId = this.deps.self): string {
-    return this.deps.state.get().nodes.get(node)?.name ?? node;
+    return nodeName(this.deps.state.get(), node);
   }
 
   /** The subject of a message about the pool. */

@@ -10,6 +10,7 @@ import {
   startController,
   withTimeout,
 } from "../../../lib/index.ts";
+import { nodeName } from "../../../model/state/index.ts";
 import { groupsOf } from "../../../model/state/replication/groups.ts";
 import type { ReplicationReport } from "../../../model/state/replication/replication-report.ts";
 import type { LocalPools } from "../local-pools.ts";
@@ -56,7 +57,7 @@ export function startReplicator(context: ReplicatorDeps): Replicator {
         barrier({ signal: limit }),
       );
     } catch (cause) {
-      const name = state.get().nodes.get(self)?.name ?? self;
+      const name = nodeName(state.get(), self);
       const message = `Node ${name} has not reached the quorum since its daemon started, so its copy of the volume may be outdated. Check that a majority of the voters is up.`;
       throw new CodedError("no_quorum", message, { cause });
     }

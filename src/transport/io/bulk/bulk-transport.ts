@@ -10,6 +10,7 @@ import {
   messageOf,
   type NodeId,
   raceAbort,
+  toError,
 } from "../../../lib/index.ts";
 import { NetworkError } from "../../errors.ts";
 import type { PeerNetwork, PeerStream } from "../../peer-network.ts";
@@ -216,7 +217,7 @@ export class BulkTransport {
       stream = new BulkStream(connection, serveNext);
       await handler(connection.peer, stream);
     } catch (error) {
-      stream?.abort(error instanceof Error ? error : new Error(messageOf(error)));
+      stream?.abort(toError(error));
     }
   }
 }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { generateKeyPair } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
-import { codeOf, type NodeId, nodeId } from "../../../lib/index.ts";
+import { ignoreCodes, type NodeId, nodeId } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
@@ -92,9 +92,9 @@ export async function isDuplicateRunning(
     if (hasReachedSelf !== undefined) {
       // Only a response shows that the other end has registered the connection.
       const request = packr.pack({ kind: "who_are_you" });
-      await sendUnaryRequest(connection, joinProtocol, request, bounded).catch((error: unknown) => {
-        if (codeOf(error) !== "refused") throw error;
-      });
+      await sendUnaryRequest(connection, joinProtocol, request, bounded).catch(
+        ignoreCodes("refused"),
+      );
       if (hasReachedSelf(sender)) return false;
     }
     if (where === undefined) return true;

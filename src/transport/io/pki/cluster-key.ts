@@ -5,7 +5,7 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { NetworkError } from "../../errors.ts";
-import { readStateFile } from "../state-file.ts";
+import { readJsonStateFile } from "../state-file.ts";
 
 const packr = new Packr({ useRecords: false });
 
@@ -42,14 +42,8 @@ const legacyFileName = "credentials.json";
 
 /** Loads the key from a data directory, if it has one. */
 export function loadClusterKey(directory: string): KeyFile | undefined {
-  const file = join(directory, clusterKeyFileName);
-  if (existsSync(file)) {
-    return readStateFile(
-      file,
-      (content) => keyFileSchema.parse(JSON.parse(content.toString("utf8"))),
-      remedy,
-    );
-  }
+  const stored = readJsonStateFile(join(directory, clusterKeyFileName), keyFileSchema, remedy);
+  if (stored !== undefined) return stored;
   const legacyFile = join(directory, legacyFileName);
   if (!existsSync(legacyFile)) return undefined;
   const parsed = clusterKeySchema.safeParse(JSON.parse(readFileSync(legacyFile, "utf8")));

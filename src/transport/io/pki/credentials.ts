@@ -10,7 +10,6 @@ import {
   sign,
   verify,
 } from "node:crypto";
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Packr } from "msgpackr";
 import { z } from "zod";
@@ -18,7 +17,7 @@ import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { anyNodeName, serverNameOfCa } from "../../../lib/server-names.ts";
 import { NetworkError } from "../../errors.ts";
-import { readStateFile } from "../state-file.ts";
+import { readJsonStateFile } from "../state-file.ts";
 import { selectCertifiableHosts } from "./certificate-hosts.ts";
 import type { ClusterKey } from "./cluster-key.ts";
 
@@ -88,11 +87,7 @@ export const credentialsFileName = "credentials.json";
 
 /** Loads the credentials of a data directory. Returns undefined if it has not joined a cluster. */
 export function loadCredentials(directory: string): Credentials | undefined {
-  const file = join(directory, credentialsFileName);
-  if (!existsSync(file)) return undefined;
-  return readStateFile(file, (content) =>
-    credentialsSchema.parse(JSON.parse(content.toString("utf8"))),
-  );
+  return readJsonStateFile(join(directory, credentialsFileName), credentialsSchema);
 }
 
 /** Writes the credentials atomically. */

@@ -1,7 +1,7 @@
 // Creates the X.509 certificates of the cluster's CA and its nodes.
 
 import "./reflect-metadata.ts";
-import { createPrivateKey, createPublicKey, webcrypto } from "node:crypto";
+import { createPrivateKey, createPublicKey, KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import type { NodeId } from "../../../lib/index.ts";
@@ -24,7 +24,7 @@ export async function createAuthority(name: string): Promise<{
   readonly caKeyPem: string;
 }> {
   const keys = await webcrypto.subtle.generateKey(signing, true, ["sign", "verify"]);
-  return { caPem: await selfSign(name, keys), caKeyPem: await exportPem(keys.privateKey) };
+  return { caPem: await selfSign(name, keys), caKeyPem: exportPem(keys.privateKey) };
 }
 
 /**
@@ -37,7 +37,7 @@ export async function withKeyIdentifier(authority: {
 }): Promise<string> {
   const certificate = new x509.X509Certificate(authority.caPem);
   if (certificate.getExtension(x509.SubjectKeyIdentifierExtension)) return authority.caPem;
-  return await selfSign(certificate.subject, await importKeyPair(authority.caKeyPem));
+  return await selfSign(certificate.subject, importKeyPair(authority.caKeyPem));
 }
 
 async function selfSign(name: string, keys: webcrypto.CryptoKeyPair): Promise<string> {
@@ -70,8 +70,8 @@ export async function createNodeCertificate(options: {
   readonly hosts: readonly string[];
   readonly untilMs: number;
 }): Promise<string> {
-  const caKeys = await importKeyPair(options.caKeyPem);
-  const publicKey = await importPublicKey(options.publicKeyPem);
+  const caKeys = importKeyPair(options.caKeyPem);
+  const publicKey = importPublicKey(options.publicKeyPem);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: randomSerial(),
     subject: `CN=${options.nodeId}`,
@@ -144,27 +144,20 @@ export async function createServerChain(server: {
       { type: "ip", value: server.address },
     ]),
   ]);
-  return { ca, cert, key: await exportPem(keys.privateKey) };
+  return { ca, cert, key: exportPem(keys.privateKey) };
 }
 
-async function importKeyPair(privateKeyPem: string): Promise<webcrypto.CryptoKeyPair> {
-  const der = createPrivateKey(privateKeyPem).export({ format: "der", type: "pkcs8" });
-  return {
-    privateKey: await webcrypto.subtle.importKey("pkcs8", der, signing, false, ["sign"]),
-    publicKey: await importPublicKey(privateKeyPem),
-  };
+function importKeyPair(privateKeyPem: string) {
+  const privateKey = createPrivateKey(privateKeyPem).toCryptoKey(signing, false, ["sign"]);
+  return { privateKey, publicKey: importPublicKey(privateKeyPem) };
 }
 
-async function importPublicKey(pem: string): Promise<webcrypto.CryptoKey> {
-  const der = createPublicKey(pem).export({ format: "der", type: "spki" });
-  return await webcrypto.subtle.importKey("spki", der, signing, true, ["verify"]);
+function importPublicKey(pem: string) {
+  return createPublicKey(pem).toCryptoKey(signing, true, ["verify"]);
 }
 
-async function exportPem(key: webcrypto.CryptoKey): Promise<string> {
-  const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", key));
-  return createPrivateKey({ key: der, format: "der", type: "pkcs8" })
-    .export({ format: "pem", type: "pkcs8" })
-    .toString();
+function exportPem(key: webcrypto.CryptoKey): string {
+  return KeyObject.from(key).export({ format: "pem", type: "pkcs8" }).toString();
 }
 
 function randomSerial(): string {

@@ -4,7 +4,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { containerLabels } from "../../../../agent/runtime/container-labels.ts";
 import { isAnonymousVolume, type VolumeStore } from "../../../../agent/runtime/volume-store.ts";
-import { type Abortable, codeOf, type NodeId } from "../../../../lib/index.ts";
+import { type Abortable, ignoreCodes, type NodeId } from "../../../../lib/index.ts";
 import { storageKind } from "../../../../model/spec/storage/volume-drivers.ts";
 import { type ClusterState, nodeName } from "../../../../model/state/index.ts";
 
@@ -49,11 +49,8 @@ async function findExport({ self, state, dataDirectory }: Host): Promise<string 
   // Other nodes may write to a configured directory too.
   const marker = `@${encodeURIComponent(nodeName(state, self))}.`;
   for (const directory of new Set([standard, ...configured])) {
-    const names = await readdir(directory).catch((error: unknown) => {
-      if (codeOf(error) === "ENOENT") return [];
-      throw error;
-    });
-    if (names.some((name) => directory === standard || name.includes(marker)))
+    const names = await readdir(directory).catch(ignoreCodes("ENOENT"));
+    if (names?.some((name) => directory === standard || name.includes(marker)))
       return `exports in ${directory}`;
   }
   return undefined;

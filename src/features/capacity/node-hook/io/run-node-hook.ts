@@ -1,6 +1,6 @@
 // Connects the node hook's controllers to the leader's tokens, blobs and host.
 
-import { type Abortable, codeOf, type NodeId } from "../../../../lib/index.ts";
+import { type Abortable, ignoreCodes, type NodeId } from "../../../../lib/index.ts";
 import { callHook } from "../../../../lib/io/call-hook.ts";
 import { nodeHookName } from "../../../../model/state/automation/added-nodes.ts";
 import type { NodeContext } from "../../../../node/context.ts";
@@ -50,9 +50,7 @@ async function replicateBlobs(
   { signal }: Abortable,
 ): Promise<void> {
   const blobs = [...(await content.listReferenced({ signal })).values()];
-  await content.fetchAll(blobs, { from: [node], signal }).catch((error: unknown) => {
-    if (codeOf(error) !== "not_found") throw error;
-  });
+  await content.fetchAll(blobs, { from: [node], signal }).catch(ignoreCodes("not_found"));
   await content.storeOnQuorum(
     blobs.filter(({ digest }) => content.has(digest)),
     { signal },

@@ -9,7 +9,7 @@ import type { Abortable } from "../../../../lib/async.ts";
 import { formatIsoTime } from "../../../../lib/format-time.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import type { EffectiveLogLevel, LogLevelChange } from "../../../../lib/io/log-level.ts";
-import { openFile } from "../../../../lib/io/open-file.ts";
+import { readTail } from "../../../../lib/io/open-file.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { describeRpcFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
@@ -138,13 +138,11 @@ function toLevelView({
 /** Returns the last complete lines of a file. */
 async function readLastLines(path: string): Promise<string[]> {
   try {
-    await using file = await openFile(path);
-    const position = Math.max(0, (await file.stat()).size - proxyLogBytes);
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(proxyLogBytes), { position });
-    return buffer
-      .toString("utf8", 0, bytesRead)
+    const { bytes, isPartial } = await readTail(path, proxyLogBytes);
+    return bytes
+      .toString()
       .split("\n")
-      .slice(position > 0 ? 1 : 0, -1);
+      .slice(isPartial ? 1 : 0, -1);
   } catch (error) {
     return [messageOf(error)];
   }

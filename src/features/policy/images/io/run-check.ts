@@ -13,6 +13,7 @@ import {
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { defaultScanTimeoutMs } from "../../../../model/state/automation/image-checks.ts";
+import { nodeName } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type ImageCheck, type Policy, unavailable, type Verdict } from "../image-check.ts";
 import { findOnlineOnlyVersion, verifySignature } from "./cosign.ts";
@@ -61,7 +62,7 @@ export async function runCheck(
     const cause = "it does not come from a registry, so it has no signature";
     return { outcome: "denied", cause, remedy: "Push it to a registry, and sign it with cosign." };
   }
-  const node = deps.state.get().nodes.get(deps.self)?.name ?? deps.self;
+  const node = nodeName(deps.state.get(), deps.self);
   const missing = findMissingProgram(policy, kind);
   if (missing !== undefined)
     return unavailable(

@@ -2,7 +2,7 @@
 
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
-import { type Abortable, codeOf } from "../../../../lib/index.ts";
+import { type Abortable, ignoreCodes } from "../../../../lib/index.ts";
 import { supportedVersions } from "../../../../lib/supported-versions.ts";
 import { run } from "./tools.ts";
 
@@ -62,11 +62,5 @@ export async function deleteTree(path: string): Promise<void> {
 
 /** Unlike `existsSync`, this does not take a disk error for absence. */
 export async function exists(...path: readonly string[]): Promise<boolean> {
-  try {
-    await lstat(join(...path));
-    return true;
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return false;
-    throw error;
-  }
+  return (await lstat(join(...path)).catch(ignoreCodes("ENOENT"))) !== undefined;
 }
