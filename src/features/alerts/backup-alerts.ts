@@ -13,6 +13,7 @@ import type { Restore } from "../../model/state/backups/restore-record.ts";
 import { hasUnloadedDump } from "../../model/state/backups/restored-dump.ts";
 import {
   continueRestoreCommand,
+  listBegunRestores,
   listHeldServices,
   volumeOfRestore,
 } from "../../model/state/backups/restores.ts";
@@ -38,7 +39,7 @@ const restoreGraceMs = 60_000;
 
 export function detectBackupAlerts(context: AlertContext): readonly AlertCandidate[] {
   const { state } = context;
-  const restores = (state.restores ?? []).map(toRestoreAlert);
+  const restores = listBegunRestores(state).map(toRestoreAlert);
   // Paused backups and lost data have their own alerts.
   if (state.clusterBackup?.isPaused) return restores;
   const failures = volumeBackups(state).flatMap((backup) => {

@@ -17,9 +17,12 @@ export function isSameRepository(a: BackupStatus, b: BackupStatus): boolean {
 
 /** The volumes of all nodes that this cluster has backed up to a repository, except lost ones. */
 export function repositoryUsers(state: ClusterState, repository: BackupStatus) {
+  const restoredData = (state.restores ?? []).flatMap(({ data }) => data);
   return volumeBackups(state).flatMap(({ status, ...user }) => {
     if (!status?.success || status.cluster !== state.clusterId || user.location.lost) return [];
-    return isSameRepository(status, repository) ? { ...user, status, success: status.success } : [];
+    if (!isSameRepository(status, repository)) return [];
+    const restored = restoredData.filter(({ source }) => source === user.volume);
+    return { ...user, status, success: status.success, restored };
   });
 }
 
@@ -29,14 +32,14 @@ type Users = ReturnType<typeof repositoryUsers>;
 export function retentionsOf(users: Users, nowMs: number): readonly SeriesRetention[] {
   return users
     .filter(({ status }) => !status.failure)
-    .map(({ volume, location, spec, status, success }) => ({
+    .map(({ volume, location, spec, status, success, restored }) => ({
       volume,
       replica: replicaOf(location),
       lineage: status.lineage,
       cluster: status.cluster,
       sinceMs: Math.min(success.atMs, nowMs) - spec.keepMs,
       thinning: spec.thinning,
-      restorePoints: restorePointsOf(location.database).map(({ id }) => id),
+      spared: [...restorePointsOf(location.database), ...restored].map(({ id }) => id),
     }));
 }
 

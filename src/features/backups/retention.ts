@@ -13,8 +13,8 @@ import { backupsInSeries, hasSiblings, type Series } from "./volume-snapshot.ts"
 
 /** Any time since `sinceMs` stays restorable. */
 export type Retention = Pick<Keep, "thinning"> & { readonly sinceMs: number };
-/** `restorePoints` are the ids of the backups from before updates of the volume's database. */
-export type SeriesRetention = Series & Retention & { readonly restorePoints?: readonly string[] };
+/** `spared` has the ids of the backups from before a database's updates, and of those being restored. */
+export type SeriesRetention = Series & Retention & { readonly spared?: readonly string[] };
 
 type Placed = Position & { readonly cluster: string };
 
@@ -128,7 +128,7 @@ export function planExpiry(
     const dumps = own.map((backup) => ({ backup, bytes: backup.command?.bytes }));
     const spared = [
       ...own.filter(({ isEmpty }) => !isEmpty).slice(-1),
-      ...own.filter(({ id }) => retention.restorePoints?.includes(id)),
+      ...own.filter(({ id }) => retention.spared?.includes(id)),
       ...selectAroundDrops(own),
       ...selectAroundDrops(dumps).map(({ backup }) => backup),
       ...selectThinned(own, thinning),

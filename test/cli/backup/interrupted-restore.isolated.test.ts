@@ -3,39 +3,17 @@
 import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import t from "tap";
-import type { Session } from "../../../src/cli/session/session.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
 import { perTier } from "../../tier.ts";
-import { project, startRestoredCluster, withDump } from "./restored-cluster.ts";
+import { killedAfter, project, startRestoredCluster, withDump } from "./restored-cluster.ts";
 
 type Cluster = Awaited<ReturnType<typeof startRestoredCluster>>;
-type Body = { readonly step?: string; readonly phase?: string };
 
 const files = { PG_VERSION: "17", rows: "damaged", "dump.sql": "dumped" };
 const flags = { replace: true, detach: true };
 
-/** A session that is killed once the request for this step, phase or route has been carried out. */
-function killedAfter({ client }: Cluster, last: string): Partial<Session> {
-  const killed = new AbortController();
-  const finish = (route: string, { body = {} }: { readonly body?: Body }) => {
-    if ((body.step ?? body.phase ?? route) === last) killed.abort();
-    killed.signal.throwIfAborted();
-  };
-  const call = async (route: never, input: never) => {
-    const response = await client.call(route, input);
-    finish(route, input);
-    return response;
-  };
-  async function* stream(route: never, input: never) {
-    yield* client.stream(route, input) as AsyncIterable<unknown>;
-    finish(route, input);
-  }
-  return { signal: killed.signal, client: { call, stream } as unknown as Session["client"] };
-}
-
 const steps = [
-  "download",
   "replacing",
   "replace",
   "prepare",
@@ -73,7 +51,6 @@ t.test("the same command continues with the same backup after any step", async (
     };
     await t.rejects(restore("shop_data", flags, killedAfter(cluster, step)), interrupted);
     cluster.restartDaemon();
-    addBackup("shop_data", { ...files, "dump.sql": "a later backup" }, { ...withDump, atMs: 0 });
     await restore("shop_data", flags);
     expectEnded(t, cluster, step, step);
     t.strictSame(
@@ -92,7 +69,7 @@ t.test(
     addBackup("shop_data", files, { ...withDump, atMs: 0 });
     await t.rejects(restore("shop_data", { abort: true }), /has no unfinished restore/);
     const stride = perTier({ gate: 3, full: 1 });
-    for (const step of steps.filter((_step, position) => position % stride === 0)) {
+    for (const step of ["download", ...steps].filter((_step, at) => at % stride === 0)) {
       await t.rejects(restore("shop_data", flags, killedAfter(cluster, step)));
       await restore("shop_data", { abort: true });
       expectEnded(t, cluster, "present", step);
@@ -109,9 +86,9 @@ t.test(
 t.test("an unfinished restore holds its clients, its backups and other restores", async (t) => {
   const cluster = await startRestoredCluster(t, project("shop"));
   const { addBackup, restore, deploy, steer, listHalted, world, daemon, client, session } = cluster;
+  const snapshot = addBackup("shop_data", files, withDump);
   const other = addBackup("shop_data", files, withDump);
-  addBackup("shop_data", files, withDump);
-  await t.rejects(restore("shop_data", flags, killedAfter(cluster, "starting")));
+  await t.rejects(restore("shop_data", { ...flags, snapshot }, killedAfter(cluster, "starting")));
   const unfinished = /The restore of shop_data has not finished/;
   t.throws(() => deploy(project("shop")), unfinished, "or it would succeed with the project down");
   t.strictSame(listHalted(), ["shop/report", "shop/web", "shop/worker"], "a deploy starts nothing");
@@ -128,23 +105,23 @@ t.test("an unfinished restore holds its clients, its backups and other restores"
   const lock = { volumes: ["shop_data"], nodes: [], purpose: "copied" };
   await t.rejects(cluster.context.locks.acquire(lock, options), unfinished);
   await t.rejects(restore("shop_data", { ...flags, snapshot: other }), unfinished);
+  await t.rejects(restore("shop_data", flags), unfinished, "it means the newest backup");
+  await t.rejects(restore("shop_data", { ...flags, at: "0s" }), unfinished);
+  const { attempt } = restoreBeforeStop;
   const request = { params: { volume: "shop_data" }, signal: session().signal };
   const onlyFiles = client.stream("restoreVolumeBackup", { ...request, body: { replace: true } });
   await t.rejects(Array.fromAsync(onlyFiles), unfinished);
   const revert = client.stream("runRestoreStep", {
     ...request,
-    body: { attempt: 1, step: "revert", position: 0 },
+    body: { attempt, step: "revert", position: 0 },
   });
   await t.rejects(
     Array.fromAsync(revert),
     /not at the step revert/,
     "no files change under a running database",
   );
-  await client.call("beginRestore", { ...request, body: {} });
-  await t.rejects(
-    client.call("advanceRestore", { ...request, body: { attempt: 1 } }),
-    /taken over/,
-  );
+  await client.call("beginRestore", { ...request, body: { id: snapshot } });
+  await t.rejects(client.call("advanceRestore", { ...request, body: { attempt } }), /taken over/);
   await restore("shop_data", { from: undefined as never });
   t.strictSame(
     [cluster.rowsOf("shop_data"), listHalted()],

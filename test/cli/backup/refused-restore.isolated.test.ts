@@ -21,14 +21,15 @@ async function arrange(t: Test) {
   const { client } = cluster;
   const request = { params: { volume: "shop_data" }, signal: options.signal };
   cluster.addBackup("shop_data", saved);
+  const findAttempt = () => cluster.world.state.restores?.[0]?.attempt ?? 1;
   return {
     ...cluster,
     begin: (body: RouteInput<"beginRestore">["body"], volume = "shop_data") =>
       client.call("beginRestore", { ...request, params: { volume }, body }),
     advance: (phase: RestorePhase) =>
-      client.call("advanceRestore", { ...request, body: { attempt: 1, phase } }),
+      client.call("advanceRestore", { ...request, body: { attempt: findAttempt(), phase } }),
     runStep: (fields: Partial<RouteInput<"runRestoreStep">["body"]>) => {
-      const body = { attempt: 1, position: 0, step: "download", ...fields } as const;
+      const body = { attempt: findAttempt(), position: 0, step: "download", ...fields } as const;
       return Array.fromAsync(client.stream("runRestoreStep", { ...request, body }));
     },
   };
@@ -43,7 +44,11 @@ t.test("the API begins no restore over present data without consent", async (t) 
 t.test("no restore begins while another stops one of its clients", async (t) => {
   const { begin, context } = await arrange(t);
   const restore = { ...restoreOf("blog"), clients: restoreOf("shop").clients };
-  await context.submit({ kind: "record_restore", restore, nowMs: 0 }, options);
+  for (const phase of ["downloading", "replacing"] as const)
+    await context.submit(
+      { kind: "record_restore", restore: { ...restore, phase }, nowMs: 0 },
+      options,
+    );
   await t.rejects(begin({ replace: true }), /restore of blog_data has not finished/);
 });
 
@@ -52,6 +57,14 @@ t.test("no restore begins on a volume that is locked", async (t) => {
   const lock = { volumes: ["shop_data"], nodes: [context.self], purpose: "copied" };
   await using _held = await context.locks.acquire(lock, options);
   await t.rejects(begin({ replace: true }), /Cannot restore shop_data now. It is being copied/);
+});
+
+t.test("a restore stops nothing while a lock that its download has allowed is held", async (t) => {
+  const { begin, advance, context } = await arrange(t);
+  await begin({ replace: true });
+  const lock = { volumes: ["shop_data"], nodes: [context.self], purpose: "copied" };
+  await using _held = await context.locks.acquire(lock, options);
+  await t.rejects(advance("replacing"), /Cannot restore shop_data now. It is being copied/);
 });
 
 t.test("plain files, archives and copies for another node stop no database", async (t) => {

@@ -249,6 +249,44 @@ export async function startRestoredCluster(t: Test, ...manifests: readonly strin
   };
 }
 
+type Input = { readonly body?: { readonly step?: string; readonly phase?: string } };
+
+/** A session that calls `action` once the request for this step, phase or route has been carried out. */
+export function actingAfter(
+  { client }: Pick<Session, "client">,
+  last: string,
+  action: () => unknown,
+) {
+  let hasActed = false;
+  const finish = async (route: string, { body = {} }: Input) => {
+    if (hasActed || (body.step ?? body.phase ?? route) !== last) return;
+    hasActed = true;
+    await action();
+  };
+  const call = async (route: never, input: never) => {
+    const response = await client.call(route, input);
+    await finish(route, input);
+    return response;
+  };
+  async function* stream(route: never, input: never) {
+    yield* client.stream(route, input) as AsyncIterable<unknown>;
+    await finish(route, input);
+  }
+  return { client: { call, stream } as unknown as Session["client"] };
+}
+
+/** A session that ends at that point, and unlike after Ctrl-C makes no further request. */
+export function killedAfter(cluster: Pick<Session, "client">, last: string): Partial<Session> {
+  const killed = new AbortController();
+  const { signal } = killed;
+  const { client } = actingAfter(cluster, last, () => {
+    killed.abort();
+    signal.throwIfAborted();
+  });
+  const call = (route: never, input: object) => client.call(route, { ...input, signal } as never);
+  return { signal, client: { ...client, call } as unknown as Session["client"] };
+}
+
 async function serve(t: Test, context: BackupDeps & { backups: unknown }, socketPath: string) {
   const { self, state, observations, submit, clock } = context;
   const log = { leader: self, term: 1, commitIndex: 1, appliedIndex: 1, hasQuorum: true };

@@ -16,6 +16,7 @@ import { ClockGuard } from "../../../src/lib/expiry-clock.ts";
 import { assert, Cell } from "../../../src/lib/index.ts";
 import { isOverdue, volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { restoreOf } from "../../model/state/restore-records.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
 import { fail, failAsAbsent, print, printSummary, storedId } from "./scripted-restic.ts";
 
@@ -31,6 +32,16 @@ t.test("a failed upload is recorded, and nothing expires until the next success"
   await t.rejects(backups.backUp("data", options), /disk full/);
   t.match(statusOf("data"), { success: status.success, failure: { error: /disk full/ } });
   t.strictSame(listRetentions(), []);
+});
+
+t.test("the backup that a restore downloads does not expire", async (t) => {
+  const { backups, statusOf, time, world } = await createBackedUpNode(t);
+  await backups.backUp("data", options);
+  const status = statusOf("data");
+  assert(status, "a backup records its status");
+  const restores = [restoreOf("shop", { volume: "copy", source: "data", id: "7" })];
+  const users = repositoryUsers({ ...world.state, restores }, status);
+  t.strictSame(retentionsOf(users, time.nowMs)[0]?.spared, ["7"]);
 });
 
 t.test("a long upload reports how much of the volume is done", async (t) => {

@@ -78,7 +78,12 @@ t.test("the backup from before a failed update outlasts all later ones", async (
   t.teardown(() => controller[Symbol.asyncDispose]());
   await advance(10 * dayMs);
   const success = { atMs: 9 * dayMs, id: "9", bytes: 1 };
-  const users = volumeBackups(shop.state).map((each) => ({ ...each, status, success }));
+  const users = volumeBackups(shop.state).map((each) => ({
+    ...each,
+    status,
+    success,
+    restored: [],
+  }));
   const series = { volume: "shop_data", replica: "1", ...status };
   const backups = Array.from({ length: 10 }, (_, day) => {
     const content = { method: "live", isEmpty: false, siblings: [] };

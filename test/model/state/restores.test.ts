@@ -32,7 +32,9 @@ volumes: {data: {}}`);
 
 t.test("a restore is refused while another has one of its volumes or services", async (t) => {
   const { world, record } = arrange();
-  const [shop, blog] = [restoreOf("shop"), restoreOf("blog")];
+  const shop: Restore = { ...restoreOf("shop"), phase: "replacing" };
+  const blog = restoreOf("blog");
+  record(restoreOf("shop"));
   record(shop);
   for (const [what, shared] of Object.entries({
     volume: { data: [...blog.data, ...shop.data] },
@@ -43,6 +45,41 @@ t.test("a restore is refused while another has one of its volumes or services", 
     t.throws(() => record({ ...blog, ...shared }), /restore of shop_data has not finished/, what);
   record(blog);
   t.strictSame(world.state.restores, [shop, blog], "unrelated restores run side by side");
+});
+
+t.test("of two downloads with a common client, only one can begin", async (t) => {
+  const { world, record } = arrange();
+  const shop = restoreOf("shop");
+  const blog = { ...restoreOf("blog"), clients: shop.clients };
+  record(shop);
+  record(blog);
+  record({ ...shop, phase: "replacing" });
+  t.throws(() => record({ ...blog, phase: "replacing" }), /restore of shop_data has not finished/);
+  record(blog, { hasEnded: true });
+  t.equal(world.state.restores?.length, 1);
+});
+
+t.test("a command that has read a restore before it began cannot remove it", async (t) => {
+  const { record } = arrange();
+  const restore = restoreOf("shop");
+  record(restore);
+  record({ ...restore, phase: "replacing" });
+  t.throws(() => record(restore, { hasEnded: true }), /taken over/);
+  t.throws(() => record({ ...restore, attempt: 2 }), /taken over/);
+});
+
+t.test("a client stays stopped only if it was stopped when the restore began", async (t) => {
+  const { world, record, listHalted } = arrange();
+  const web = serviceKey("shop", "web");
+  const restore: Restore = {
+    ...restoreOf("shop"),
+    clients: [{ key: web, staysStopped: true }, { key: report }],
+  };
+  record(restore);
+  world.submit({ kind: "suspend_schedule", service: report, isSuspended: true, nowMs: world.now });
+  record({ ...restore, phase: "replacing" });
+  record({ ...restore, phase: "ending" }, { hasEnded: true });
+  t.strictSame(listHalted(), [report]);
 });
 
 t.test("a command that was taken over can neither advance nor end the restore", async (t) => {

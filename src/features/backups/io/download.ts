@@ -54,6 +54,8 @@ export async function downloadAhead(
   const partial = downloaded + partialSuffix;
   await removeTree(partial, options);
   await mkdir(partial, { mode: 0o700 });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => removeTree(partial, deps));
   await (await openRepository(deps, access, options)).restore(backup.id, partial, options);
   await runProgram(["sync", "-f", partial], options);
   await rename(partial, downloaded);

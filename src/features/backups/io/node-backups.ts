@@ -1,10 +1,11 @@
 // Runs this node's backups, on their schedules and on request, and its listings and restores.
 
 import { rm } from "node:fs/promises";
-import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { type Abortable, messageOf, whenCell } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { findUnloadedDump } from "../../../model/state/backups/restored-dump.ts";
 import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
 import { desiredGroupOf } from "../../../model/state/replication/desired-groups.ts";
 import { groupForVolume } from "../../../model/state/replication/groups.ts";
 import { type CronJob, CronRunner } from "../../volumes/cron-runner.ts";
@@ -124,11 +125,33 @@ export class NodeBackups {
   async runStep(request: StepRequest, options: Reporting): Promise<void> {
     await this.#cleaned;
     const { runStep } = await import("./databases/run-step.ts");
-    const { id, step } = request;
-    const turns = this.#stepTurns.getOrInsertComputed(id, () => new Semaphore(1));
+    await this.#deps.catchUp(options);
+    const { id } = request;
+    const turns = this.#stepTurns.getOrInsertComputed(id, () => {
+      const created = new Semaphore(1);
+      void this.#cleanUpAfter(id, created).finally(() => this.#stepTurns.delete(id));
+      return created;
+    });
     using _permit = await turns.acquire(options);
     await runStep(this.#deps, request, options);
-    if (step === "discard") this.#stepTurns.delete(id);
+  }
+
+  /** A record can end without the step `discard`, as when another restore takes its place. */
+  async #cleanUpAfter(id: string, turns: Semaphore): Promise<void> {
+    const deps = this.#deps;
+    const findRecord = ({ restores }: ClusterState) => restores?.find((each) => each.id === id);
+    const restore = findRecord(deps.state.get());
+    if (restore === undefined) return;
+    try {
+      await whenCell(deps.state, (state) => findRecord(state) === undefined, deps);
+      using _permit = await turns.acquire(deps);
+      const { discardScratch } = await import("./databases/kept-files.ts");
+      for (const data of restore.data.filter(({ node }) => node === deps.local.node))
+        await discardScratch(deps, { restore, data }, deps);
+    } catch (error) {
+      if (deps.signal.aborted) return;
+      deps.logger.warn({ error: messageOf(error) }, "cannot delete the download of a restore");
+    }
   }
 
   #batches(): readonly Batch[] {

@@ -9,7 +9,7 @@ const flag = z.literal(true).optional();
 const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).readonly();
 
 /**
- * - `downloading`: nothing is stopped or changed yet.
+ * - `downloading`: the restore has not begun, since nothing is stopped or changed yet.
  * - `replacing`, `reverting`: the database and its clients are stopped, and its files change.
  * - `starting`: the database starts, and loads its dump.
  * - `migrating`: the migrations run again.
@@ -64,7 +64,7 @@ const heldServiceSchema = z.object({
 
 export const restoreSchema = z.object({
   id: z.string().regex(/^\w{1,32}$/),
-  /** Counts the commands that have worked on it. Only the last of them may go on. */
+  /** Rises with each command that works on its data. Only the last of them may go on. */
   attempt: z.int().positive(),
   phase: restorePhaseSchema,
   /** It has failed or was aborted, and ends with the data that it began with. */

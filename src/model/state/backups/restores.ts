@@ -6,8 +6,23 @@ import type { Restore } from "./restore-record.ts";
 
 type WithRestores = { readonly restores?: readonly Restore[] };
 
-export function findRestoreOfData({ restores }: WithRestores, name: string): Restore | undefined {
+/** A restore that has stopped nothing needs no finishing, so it holds nothing back. */
+export function hasBegun({ phase }: Restore): boolean {
+  return phase !== "downloading";
+}
+
+export function listBegunRestores({ restores = [] }: WithRestores): readonly Restore[] {
+  return restores.filter(hasBegun);
+}
+
+/** The record that names some data, even if its restore has not begun. There is at most one. */
+export function findRestoreRecord({ restores }: WithRestores, name: string): Restore | undefined {
   return restores?.find(({ data }) => data.some(({ volume }) => volume === name));
+}
+
+export function findRestoreOfData(state: WithRestores, name: string): Restore | undefined {
+  const restore = findRestoreRecord(state, name);
+  return restore && hasBegun(restore) ? restore : undefined;
 }
 
 /** The restore of a service's own database. */
@@ -15,7 +30,9 @@ export function findRestoreOfService(
   { restores }: WithRestores,
   service: ServiceKey,
 ): Restore | undefined {
-  return restores?.find(({ databases }) => databases.some(({ key }) => key === service));
+  return restores?.find(
+    (restore) => hasBegun(restore) && restore.databases.some(({ key }) => key === service),
+  );
 }
 
 /** The services that must not run in the restore's present phase. */

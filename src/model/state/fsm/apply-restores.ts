@@ -7,6 +7,8 @@ import type { Restore } from "../backups/restore-record.ts";
 import {
   describeUnfinishedRestore,
   findRestoreOfService,
+  hasBegun,
+  listBegunRestores,
   listHeldServices,
 } from "../backups/restores.ts";
 import type { ClusterState } from "../cluster-state.ts";
@@ -26,11 +28,12 @@ export function recordRestore(
 ): ApplyResult {
   const { restores = [] } = state;
   const before = restores.find(({ id }) => id === proposed.id);
-  const restore = before ? withEarlierStops(before, proposed) : proposed;
-  const others = restores.filter((other) => other !== before);
-  if (before ? before.attempt > restore.attempt : restore.phase !== "downloading")
+  if (isStale(before, proposed))
     return rejected(state, "stale", "Another command has taken over this restore.");
-  const rival = others.find((other) => overlaps(other, restore));
+  const restore = withStops(state, before, proposed);
+  const others = restores.filter((other) => other !== before);
+  const isWithdrawal = before !== undefined && !hasBegun(restore);
+  const rival = isWithdrawal ? undefined : others.find((other) => excludes(other, restore));
   if (rival !== undefined) return rejected(state, "conflict", describeUnfinishedRestore(rival));
   if (others.length >= maxRestores)
     return rejected(state, "conflict", `${maxRestores} restores are unfinished. End one first.`);
@@ -43,23 +46,31 @@ export function recordRestore(
     if (!held.includes(key) && (isChecked || !staysStopped))
       next = setHalted(next, key, false, nowMs);
   }
-  if (before === undefined) next = editDatabases(next, restore, rememberUse);
+  if (!hasBegun(restore)) return accepted(next);
+  if (before && !hasBegun(before)) next = editDatabases(next, restore, rememberUse);
   if (hasEnded)
     next = editDatabases(next, restore, restore.isReverted ? bringBackUse : forgetReplacedUse);
   return accepted(next);
 }
 
-/** A client may have been stopped since the proposer read the record. */
-function withEarlierStops(before: Restore, restore: Restore): Restore {
-  const stopped = before.clients.filter((each) => each.staysStopped).map(({ key }) => key);
-  return withStoppedClients(restore, new Set(stopped));
+/** Whether the record has been taken over, has begun or has ended since the proposer read it. */
+function isStale(before: Restore | undefined, proposed: Restore): boolean {
+  if (before === undefined) return hasBegun(proposed);
+  if (before.attempt > proposed.attempt) return true;
+  return hasBegun(before) && !hasBegun(proposed);
 }
 
-function withStoppedClients(restore: Restore, stopped: ReadonlySet<string>): Restore {
-  const clients = restore.clients.map((client) =>
-    stopped.has(client.key) ? { ...client, staysStopped: true as const } : client,
-  );
-  return { ...restore, clients };
+/** Marks the services that someone else has stopped, which may have changed since the proposal. */
+function withStops(state: ClusterState, before: Restore | undefined, proposed: Restore): Restore {
+  const known = before && hasBegun(before) ? [...before.clients, ...before.databases] : [];
+  const mark = ({ staysStopped: _proposed, ...service }: Restore["databases"][number]) => {
+    const earlier = known.find(({ key }) => key === service.key);
+    const spec = state.services.get(service.key)?.spec;
+    const staysStopped = earlier ? earlier.staysStopped : spec !== undefined && isHalted(spec);
+    return { ...service, ...(staysStopped && { staysStopped }) };
+  };
+  const { clients, databases } = proposed;
+  return { ...proposed, clients: clients.map(mark), databases: databases.map(mark) };
 }
 
 function rememberUse(record: DatabaseRecord): DatabaseRecord {
@@ -102,7 +113,9 @@ export function reconcileRestores(
 ): ApplyResult {
   const { restores } = applied.state;
   if (restores === undefined || applied.outcome.kind === "rejected") return applied;
-  const refusing = restores.find((restore) => isRefused(restore, command, before, applied.state));
+  const refusing = listBegunRestores(applied.state).find((restore) =>
+    isRefused(restore, command, before, applied.state),
+  );
   if (refusing !== undefined) {
     const unchanged = { ...before, index: applied.state.index };
     return rejected(unchanged, "conflict", describeUnfinishedRestore(refusing));
@@ -120,7 +133,11 @@ function withStopOf(command: Command, restore: Restore): Restore {
   const isStop =
     (command.kind === "steer_service" && command.action === "stop") ||
     (command.kind === "suspend_schedule" && command.isSuspended);
-  return isStop ? withStoppedClients(restore, new Set([command.service])) : restore;
+  if (!isStop) return restore;
+  const clients = restore.clients.map((client) =>
+    client.key === command.service ? { ...client, staysStopped: true as const } : client,
+  );
+  return { ...restore, clients };
 }
 
 function isRefused(restore: Restore, command: Command, before: ClusterState, after: ClusterState) {
@@ -143,13 +160,13 @@ function isRefused(restore: Restore, command: Command, before: ClusterState, aft
   return isStart && listHeldServices(restore).some(({ key }) => key === command.service);
 }
 
-function overlaps(a: Restore, b: Restore): boolean {
-  const namesOf = ({ data, databases, clients }: Restore) =>
-    new Set([
-      ...data.map(({ volume }) => volume),
-      ...[...databases, ...clients].map(({ key }) => key),
-    ]);
-  return !namesOf(a).isDisjointFrom(namesOf(b));
+/** A record has its volumes to itself, and its services too once it has begun. */
+function excludes(other: Restore, restore: Restore): boolean {
+  const volumesOf = ({ data }: Restore) => new Set(data.map(({ volume }) => volume));
+  const servicesOf = ({ databases, clients }: Restore) =>
+    new Set([...databases, ...clients].map(({ key }) => key));
+  if (!volumesOf(other).isDisjointFrom(volumesOf(restore))) return true;
+  return hasBegun(other) && !servicesOf(other).isDisjointFrom(servicesOf(restore));
 }
 
 /** Leaves a service alone if it is gone, or has become a job without a schedule. */

@@ -31,13 +31,10 @@ export async function restoreVolume(
     return await restoreFromBackup(session, volume, flags);
   const source = await readBackupSource(session, flags);
   const atMs = flags.at === undefined ? undefined : parseAtFlag(flags.at, session.now());
-  const body = {
-    onlyContinue: true,
-    as: flags.as,
-    id: id === "" || id === "diverged" ? undefined : id,
-    atMs,
-  };
-  if (await restoreDatabase(session, { volume, source, body }, flags)) return;
+  // Only the snapshot that a time or `diverged` selects shows whether the command is a repetition.
+  const mayContinue = atMs === undefined && id !== "diverged";
+  const body = { onlyContinue: true, as: flags.as, id: flags.snapshot };
+  if (mayContinue && (await restoreDatabase(session, { volume, source, body }, flags))) return;
   if (secret ?? secretFile ?? node ?? replica ?? replace ?? hasOnlyBackups)
     throw new CliError("usage", `To restore ${volume} from an off-site backup, add --from backup.`);
   if ((flags.at === undefined) === (flags.snapshot === undefined)) {

@@ -6,6 +6,7 @@ import type { BackupSource } from "../../../../api/contract/storage/volume-backu
 import type { RestoreDatabase } from "../../../../client/backup/rebuild/restore-volumes.ts";
 import { assert } from "../../../../lib/index.ts";
 import type { Restore } from "../../../../model/state/backups/restore-record.ts";
+import { hasBegun } from "../../../../model/state/backups/restores.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
@@ -41,14 +42,17 @@ export async function restoreDatabase(
   const [named] = plan.restore?.data ?? [];
   if (plan.restore === null || named === undefined) return false;
   for (const warning of plan.warnings) session.note(`warning: ${warning}\n`);
-  if (plan.isContinued)
+  // A daemon of 0.6 also offers to continue a download, which this user has not confirmed.
+  const isContinued = plan.isContinued && hasBegun(plan.restore);
+  if (isContinued)
     session.note(
       `continuing the restore of ${named.volume} from ${describeOrigin(named, session.now())}\n`,
     );
   else await confirmPlan(session, plan.restore, flags);
   const replace = flags.replace || plan.restore.data.some(({ hadData }) => hadData);
   // A backup that has ended since the question is not the one that was confirmed.
-  const decided = plan.isContinued || body.snapshots ? {} : { id: named.id, replace };
+  const confirmed = body.snapshots ? {} : { id: named.id, replace };
+  const decided = isContinued ? { onlyContinue: true } : confirmed;
   const { restore } = await requestPlan(session, volume, { ...body, ...decided });
   if (restore === null) throw new CliError("conflict", `${volume} has just changed. Try again.`);
   await new RestoreRun(session, restore, { source, detach: flags.detach }).finish();

@@ -5,6 +5,7 @@ import type { RestoreStep } from "../../../../api/contract/storage/database-rest
 import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
 import { waitForRollout } from "../../../../client/rollout/wait.ts";
 import { codeOf, messageOf, splitServiceKey } from "../../../../lib/index.ts";
+import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type {
   Restore,
   RestoredData,
@@ -12,6 +13,7 @@ import type {
 } from "../../../../model/state/backups/restore-record.ts";
 import {
   describeUnfinishedRestore,
+  hasBegun,
   volumeOfRestore,
 } from "../../../../model/state/backups/restores.ts";
 import { CliError } from "../../../session/cli-error.ts";
@@ -29,6 +31,7 @@ type Options = {
 
 /** Errors that say nothing about the data, so that the same command can continue. */
 const unfinishedCodes = ["unreachable", "no_quorum", "timed_out", "not_placeable"] as const;
+const withdrawalTimeoutMs = 10_000;
 
 /** The cluster records only the phase. Whatever happens within one can be repeated. */
 export class RestoreRun {
@@ -52,8 +55,8 @@ export class RestoreRun {
     try {
       await this.#goForward();
     } catch (error) {
-      // Nothing has changed yet, and an unfinished restore would hold the volume's backups.
-      const isUntouched = this.#restore.phase === "downloading" && !this.#session.signal.aborted;
+      const isUntouched = !hasBegun(this.#restore);
+      if (isUntouched && this.#session.signal.aborted) return await this.#withdraw();
       if (!isUntouched && this.#mayContinueAfter(error)) throw this.#toUnfinished(error);
       if (!isUntouched) this.#session.note("the restore has failed, and is being undone\n");
       await this.abort().catch((cause: unknown) => {
@@ -83,6 +86,20 @@ export class RestoreRun {
     } catch (error) {
       throw this.#toUnfinished(error);
     }
+  }
+
+  /** Removes the record after Ctrl-C. The nodes then delete their downloads. */
+  async #withdraw(): Promise<never> {
+    const params = { volume: volumeOfRestore(this.#restore) };
+    const body = { attempt: this.#restore.attempt };
+    const signal = timeoutSignal(withdrawalTimeoutMs);
+    try {
+      await this.#session.client.call("advanceRestore", { params, body, signal });
+    } catch (error) {
+      // The request that stops the services may have been on its way.
+      throw this.#toUnfinished(error);
+    }
+    throw new CliError("interrupted", "The restore was cancelled, and the data is unchanged.");
   }
 
   async #goForward(): Promise<void> {

@@ -48,7 +48,12 @@ type MemberBackup = {
 };
 
 /** Undefined if the request is for plain files, or for a volume that no service will use. */
-export async function chooseBackups(
+export async function chooseData(context: BackupContext, request: Request) {
+  if (request.body.snapshots) return chooseSnapshots(context.state.get(), request);
+  return await chooseBackups(context, request);
+}
+
+async function chooseBackups(
   context: BackupContext,
   request: Request,
 ): Promise<Chosen | undefined> {
@@ -193,10 +198,7 @@ async function planMember(
 }
 
 /** All volumes of a pool go back together, so one entry stands for them. */
-export function chooseSnapshots(
-  state: ClusterState,
-  { params, body }: Request,
-): Chosen | undefined {
+function chooseSnapshots(state: ClusterState, { params, body }: Request): Chosen | undefined {
   const { volume } = params;
   const [location] = locationsOfData(state, volume);
   const isAlone = body.node !== undefined;

@@ -62,13 +62,18 @@ async function invalidate(deps: BackupDeps, { data }: Subject, options: Abortabl
 export async function discardFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
   const { restore, data } = subject;
   const roots = data.group === undefined ? await listRoots(deps, data, options) : [];
-  const paths = [
-    ...roots.map(({ path }) => besideRoot(path, restore, "replaced")),
-    await findScratchPath(deps, subject, "download", options),
-    await findScratchPath(deps, subject, "dump", options),
-  ];
-  for (const path of paths.flatMap((whole) => [whole, whole + partialSuffix]))
-    await removeTree(path, options);
+  for (const { path } of roots) await discard(besideRoot(path, restore, "replaced"), options);
+  await discardScratch(deps, subject, options);
+}
+
+export async function discardScratch(deps: BackupDeps, subject: Subject, options: Abortable) {
+  for (const purpose of ["download", "dump"] as const)
+    await discard(await findScratchPath(deps, subject, purpose, options), options);
+}
+
+async function discard(path: string, options: Abortable): Promise<void> {
+  await removeTree(path, options);
+  await removeTree(path + partialSuffix, options);
 }
 
 /** Copies the files if one of the two is a mount point. */

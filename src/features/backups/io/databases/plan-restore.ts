@@ -20,7 +20,7 @@ import {
 import type { Store } from "../../restore-plan/members.ts";
 import { planRevision } from "../../restore-plan/revision.ts";
 import type { BackupContext } from "../backup-peers.ts";
-import { chooseBackups, chooseSnapshots } from "./choose-data.ts";
+import { chooseData } from "./choose-data.ts";
 
 export type BeginRequest = RouteRequest<"beginRestore">;
 
@@ -28,19 +28,10 @@ export const noRestore: RestorePlan = { restore: null, isContinued: false, warni
 
 export async function planRestore(context: BackupContext, request: BeginRequest) {
   const { body, within } = request;
-  const chosen = body.snapshots
-    ? chooseSnapshots(context.state.get(), request)
-    : await chooseBackups(context, request);
+  const chosen = await chooseData(context, request);
   if (chosen === undefined) return noRestore;
   const { store, data } = chosen;
-  for (const { volume, node } of data) {
-    const blocker = findReadBlocker(context, {
-      volume,
-      node: findNode(context, node).id,
-      stops: true,
-    });
-    if (blocker) throw new ApiError("conflict", `Cannot restore ${volume} now. ${blocker}`);
-  }
+  requireUnblocked(context, data, { stops: true });
   const isCopy = body.as !== undefined;
   const { warnings, ...services } = planServices(context.state.get(), store, {
     data,
@@ -49,13 +40,25 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
   });
   const restore: Restore = {
     id: randomBytes(6).toString("hex"),
-    attempt: 1,
+    // Higher than that of any earlier record, whose command may still be running.
+    attempt: context.state.get().index,
     phase: "downloading",
     ...(body.replace && { mayReplace: true }),
     data,
     ...services,
   };
   return { restore, isContinued: false, warnings: [...chosen.warnings, ...warnings] };
+}
+
+export function requireUnblocked(
+  context: BackupContext,
+  data: readonly RestoredData[],
+  { stops }: { readonly stops: boolean },
+): void {
+  for (const { volume, node } of data) {
+    const blocker = findReadBlocker(context, { volume, node: findNode(context, node).id, stops });
+    if (blocker) throw new ApiError("conflict", `Cannot restore ${volume} now. ${blocker}`);
+  }
 }
 
 type Scope = {

@@ -5,7 +5,7 @@ import type { Handlers } from "../../../../api/server/handler.ts";
 import { checkRestoreAccess } from "../../../../api/server/rbac/admission.ts";
 import { unfiltered } from "../../../../api/server/rbac/checks.ts";
 import type { TokenScope } from "../../../../api/server/rbac/scope.ts";
-import { findRestoreOfData } from "../../../../model/state/backups/restores.ts";
+import { findRestoreRecord } from "../../../../model/state/backups/restores.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { authorizeBackupAccess, filterStep } from "../volume-backup-handlers.ts";
 
@@ -64,6 +64,6 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
 /** A token may work on an unfinished restore only if it could have begun it. */
 function authorize(request: Parameters<typeof authorizeBackupAccess>[0], scope: TokenScope): void {
   authorizeBackupAccess(request, scope);
-  const restore = findRestoreOfData(scope.facts.state, request.body.as ?? request.params.volume);
+  const restore = findRestoreRecord(scope.facts.state, request.body.as ?? request.params.volume);
   if (restore !== undefined) checkRestoreAccess(scope, restore);
 }

@@ -10,12 +10,14 @@ import type { Restore, RestoredData } from "../../../../model/state/backups/rest
 import {
   continueRestoreCommand,
   describeUnfinishedRestore,
-  findRestoreOfData,
+  findRestoreRecord,
+  hasBegun,
 } from "../../../../model/state/backups/restores.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { fetchBackups, resolveAccess } from "../backup-requests.ts";
-import { noRestore, planRestore } from "./plan-restore.ts";
+import { chooseData } from "./choose-data.ts";
+import { noRestore, planRestore, requireUnblocked } from "./plan-restore.ts";
 
 type BeginRequest = RouteRequest<"beginRestore">;
 type StepRequest = RouteRequest<"runRestoreStep">;
@@ -26,33 +28,59 @@ export async function beginRestore(
 ): Promise<RestorePlan> {
   const { params, body, signal } = request;
   await context.catchUp({ signal });
-  const state = context.state.get();
-  const unfinished = findRestoreOfData(state, body.as ?? params.volume);
-  if (unfinished === undefined && body.onlyContinue) return noRestore;
-  const plan = unfinished ? takeOver(unfinished, request) : await planRestore(context, request);
+  const earlier = findRestoreRecord(context.state.get(), body.as ?? params.volume);
+  if (earlier && hasBegun(earlier)) {
+    if (!(await isRepetition(context, request, earlier)))
+      throw new ApiError("conflict", describeUnfinishedRestore(earlier));
+    return await takeOver(context, request, earlier);
+  }
+  if (body.onlyContinue) {
+    if (earlier === undefined || body.dryRun) return noRestore;
+    // This lets `--abort` cancel a download. Nobody has confirmed that it may go on.
+    return await takeOver(context, request, { ...earlier, isReverted: true });
+  }
+  const plan = await planRestore(context, request);
   if (plan.restore === null || body.dryRun) return plan;
   const lost = plan.restore.data.find(({ hadData, group }) => hadData && group === undefined);
-  if (lost !== undefined && !(plan.isContinued || body.replace || body.replaceRecorded))
+  if (lost !== undefined && !(body.replace || body.replaceRecorded))
     throw new ApiError(
       "conflict",
       `The volume ${lost.volume} on ${lost.node} has data. Confirm its replacement, or restore under another name.`,
     );
+  for (const { volume } of plan.restore.data) {
+    const other = findRestoreRecord(context.state.get(), volume);
+    if (other && !hasBegun(other))
+      await record(context, { restore: other, hasEnded: true }, request);
+  }
   await record(context, { restore: plan.restore }, request);
   return plan;
 }
 
-/** A request that names other data must not be taken for a repetition. */
-function takeOver(restore: Restore, { params, body }: BeginRequest): RestorePlan {
+async function takeOver(context: BackupContext, request: BeginRequest, earlier: Restore) {
+  const restore = { ...earlier, attempt: earlier.attempt + 1 };
+  if (!request.body.dryRun) await record(context, { restore }, request);
+  return { restore, isContinued: true, warnings: [] };
+}
+
+/** Whether a request means the backups of this restore. Without an id, it may mean newer ones. */
+async function isRepetition(context: BackupContext, request: BeginRequest, restore: Restore) {
+  const { params, body } = request;
   const { as: volume = params.volume, id, atMs } = body;
+  if (id === undefined && !body.onlyContinue) {
+    const chosen = await chooseData(context, request);
+    if (chosen === undefined) return false;
+    const named = chosen.data.filter((wanted) => wanted.id !== "");
+    return named.every((wanted) =>
+      restore.data.some((data) => data.volume === wanted.volume && data.id === wanted.id),
+    );
+  }
   const isMeant = (data: RestoredData) =>
     data.volume === volume &&
     (body.as === undefined || data.source === params.volume) &&
     (id === undefined || (data.repository ? id.startsWith(data.id) : id === data.id)) &&
     // A time on the command line counts in whole seconds.
     (atMs === undefined || data.atMs < atMs + 1_000);
-  if (!restore.data.some(isMeant))
-    throw new ApiError("conflict", describeUnfinishedRestore(restore));
-  return { restore: { ...restore, attempt: restore.attempt + 1 }, isContinued: true, warnings: [] };
+  return restore.data.some(isMeant);
 }
 
 export async function advanceRestore(
@@ -61,6 +89,8 @@ export async function advanceRestore(
 ): Promise<Restore> {
   const { phase, kept } = request.body;
   const before = await findOwnRestore(context, request);
+  if (phase === "replacing" && !hasBegun(before))
+    requireUnblocked(context, before.data, { stops: false });
   const restore: Restore = {
     ...before,
     phase: phase ?? before.phase,
@@ -136,7 +166,7 @@ async function findOwnRestore(
   { params, body, signal }: RouteRequest<"advanceRestore"> | StepRequest,
 ): Promise<Restore> {
   await context.catchUp({ signal });
-  const restore = findRestoreOfData(context.state.get(), params.volume);
+  const restore = findRestoreRecord(context.state.get(), params.volume);
   if (restore?.attempt === body.attempt) return restore;
   throw new ApiError("conflict", `Another command has taken over the restore of ${params.volume}.`);
 }

@@ -40,7 +40,6 @@ const phasesOfStep: Readonly<Record<RestoreStep, readonly RestorePhase[]>> = {
 /** Each step can be repeated. It is cancelled when another command takes over. */
 export async function runStep(deps: BackupDeps, request: StepRequest, reporting: Reporting) {
   const { id, attempt, position, step } = request;
-  await deps.catchUp(reporting);
   const findCurrent = ({ restores }: ClusterState) =>
     restores?.find(
       (other) =>
@@ -68,6 +67,10 @@ const steps: Readonly<Record<RestoreStep, Step>> = {
     const { volume } = subject.data;
     options.report({ step: "downloading", volume });
     await downloadAhead(deps, await toRestoreRequest(deps, subject, options), options);
+    // A backup that stops the tasks may have begun meanwhile.
+    const isFree = ({ volumeLocks = [] }: ClusterState) =>
+      !volumeLocks.some(({ volumes }) => volumes.includes(volume));
+    await whenCell(deps.state, isFree, options);
   },
   replace: async (deps, subject, options) => {
     await keepFiles(deps, subject, options);

@@ -1,0 +1,69 @@
+// What may happen while a database's restore downloads, and has stopped nothing yet.
+
+import { existsSync, readdirSync } from "node:fs";
+import t, { type Test } from "tap";
+import { detectBackupAlerts } from "../../../src/features/alerts/backup-alerts.ts";
+import { stagingPath } from "../../../src/features/backups/io/snapshot-layout.ts";
+import { findReadBlocker } from "../../../src/features/volumes/io/volume-locks.ts";
+import { until } from "../../until.ts";
+import { actingAfter, killedAfter, project, startRestoredCluster } from "./restored-cluster.ts";
+
+const flags = { replace: true, detach: true };
+
+async function arrange(t: Test) {
+  const cluster = await startRestoredCluster(t, project("shop"));
+  cluster.addBackup("shop_data", { PG_VERSION: "17", rows: "saved" });
+  const staging = stagingPath(cluster.context);
+  return { ...cluster, hasDownload: () => existsSync(staging) && readdirSync(staging).length > 0 };
+}
+
+t.test("the download of a killed command holds nothing back", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, world, context, deploy } = cluster;
+  await t.rejects(restore("shop_data", flags, killedAfter(cluster, "download")));
+  t.equal(world.state.restores?.[0]?.phase, "downloading");
+  t.equal(findReadBlocker(context, { volume: "shop_data", node: context.self }), undefined);
+  const alerts = detectBackupAlerts({ state: world.state, nowMs: world.now } as never);
+  t.notOk(alerts.some(({ reason }) => reason === "restore_unfinished"));
+  t.doesNotThrow(() => deploy(project("shop").replace("postgres:17", "postgres:17.1")));
+});
+
+t.test("after a killed download, a new command plans and asks anew", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, addBackup, rowsOf, hasDownload } = cluster;
+  await t.rejects(restore("shop_data", flags, killedAfter(cluster, "download")));
+  await t.rejects(restore("shop_data"), { code: "usage", message: /add --replace/ });
+  await t.rejects(restore("shop_data", { from: undefined as never }), { code: "usage" });
+  t.equal(rowsOf("shop_data"), "present");
+  addBackup("shop_data", { PG_VERSION: "17", rows: "later" });
+  await restore("shop_data", flags);
+  t.equal(rowsOf("shop_data"), "later");
+  await until("the download is deleted", () => !hasDownload());
+});
+
+t.test("Ctrl-C removes the record and the download", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, world, hasDownload, rowsOf } = cluster;
+  const pressed = new AbortController();
+  const session = {
+    ...actingAfter(cluster, "download", () => pressed.abort()),
+    signal: pressed.signal,
+  };
+  await t.rejects(restore("shop_data", flags, session), {
+    code: "interrupted",
+    message: /cancelled/,
+  });
+  t.strictSame([world.state.restores, rowsOf("shop_data")], [undefined, "present"]);
+  await until("the download is deleted", () => !hasDownload());
+});
+
+t.test("a command whose download was replaced does not act on the new restore", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, world, listHalted } = cluster;
+  const second = () => t.rejects(restore("shop_data", flags, killedAfter(cluster, "download")));
+  await t.rejects(
+    restore("shop_data", flags, actingAfter(cluster, "download", second)),
+    /taken over/,
+  );
+  t.strictSame([world.state.restores?.[0]?.phase, listHalted()], ["downloading", []]);
+});
