@@ -5,6 +5,7 @@ import t, { type Test } from "tap";
 import { detectBackupAlerts } from "../../../src/features/alerts/backup-alerts.ts";
 import { stagingPath } from "../../../src/features/backups/io/snapshot-layout.ts";
 import { findReadBlocker } from "../../../src/features/volumes/io/volume-locks.ts";
+import { serviceKey } from "../../../src/lib/index.ts";
 import { until } from "../../until.ts";
 import { actingAfter, killedAfter, project, startRestoredCluster } from "./restored-cluster.ts";
 
@@ -66,4 +67,61 @@ t.test("a command whose download was replaced does not act on the new restore", 
     /taken over/,
   );
   t.strictSame([world.state.restores?.[0]?.phase, listHalted()], ["downloading", []]);
+});
+
+t.test("a client and a migration that are deployed during the download are included", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, deploy, starts, output } = cluster;
+  const release = () => {
+    deploy(project("shop").replace("web:1", "web:2").replace("worker: {", "mailer: {"));
+    starts.length = 0;
+  };
+  await restore("shop_data", { replace: true }, actingAfter(cluster, "download", release));
+  t.strictSame(starts.slice(0, 2), [
+    "shop/db postgres:17 saved",
+    "shop/web-pre-start-1 web:2 saved",
+  ]);
+  t.ok(starts.includes("shop/mailer worker:1 saved"));
+  t.match(output.join(""), /stopping .*shop\/mailer/);
+});
+
+t.test("a migration that ends while the services stop runs again", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, world, context, starts } = cluster;
+  const service = serviceKey("shop", "web-pre-start-1");
+  const migrate = async () => {
+    world.submit({ kind: "trigger_job", service, nowMs: world.now });
+    const findLastRun = () => context.state.get().services.get(service)?.runs?.at(-1);
+    await until(
+      "the run succeeds",
+      () => findLastRun()?.trigger === "manual" && findLastRun()?.state === "succeeded",
+    );
+    starts.length = 0;
+  };
+  await restore("shop_data", flags, actingAfter(cluster, "replacing", migrate));
+  t.ok(starts.includes("shop/web-pre-start-1 web:1 saved"));
+});
+
+t.test("a restore stops nothing if its database has got another volume", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, deploy, world, listHalted, rowsOf } = cluster;
+  const release = () => deploy(project("shop").replaceAll(/\bdata:/g, "other:"));
+  await t.rejects(
+    restore("shop_data", flags, actingAfter(cluster, "download", release)),
+    /has changed or moved/,
+  );
+  t.strictSame(
+    [world.state.restores, listHalted(), rowsOf("shop_data")],
+    [undefined, [], "present"],
+  );
+});
+
+t.test("the API ends no restore whose migrations were left out", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, deploy, world, client, session } = cluster;
+  deploy(project("shop").replace("web:1", "web:2"));
+  await t.rejects(restore("shop_data", flags, killedAfter(cluster, "starting")));
+  const body = { attempt: world.state.restores?.[0]?.attempt ?? 0, phase: "ending" } as const;
+  const request = { params: { volume: "shop_data" }, body, signal: session().signal };
+  await t.rejects(client.call("advanceRestore", request), /have not run again/);
 });

@@ -18,8 +18,10 @@ const db = 'db: {image: postgres, volumes: ["data:/var/lib/postgresql/data"]';
 
 function deploy(...manifests: readonly string[]) {
   const world = new FakeCluster(["n1"], {
-    behaviourOf: (image, task) =>
-      task.run === undefined && image !== "seed" ? "serves" : "completes",
+    behaviourOf: (image, task) => {
+      if (image.endsWith(":bad")) return "fails";
+      return task.run === undefined && image !== "seed" ? "serves" : "completes";
+    },
   });
   for (const manifest of manifests)
     world.submit({ kind: "put_services", specs: parseValid(manifest).services, nowMs: world.now });
@@ -103,6 +105,26 @@ volumes: {data: {}}`);
   ]);
   t.strictSame(keysOf(plan(0).skipped), ["shop/import"], "nothing waits for it");
   t.strictSame(plan(world.now), { repeated: [], skipped: [] });
+});
+
+t.test("after a rollback, a migration is repeated if the deployed version needs it", async (t) => {
+  const project = (tag: string) => `name: shop
+services:
+  ${db}}
+  web: {image: "web:${tag}", depends_on: [db], pre_start: [{command: migrate}]}
+volumes: {data: {}}`;
+  const { world, store } = deploy(project("1"));
+  const key = serviceKey("shop", "web-pre-start-1");
+  const firstMs = world.now;
+  world.submit({ kind: "put_services", specs: parseValid(project("bad")).services, nowMs: world.now });
+  world.run(120_000);
+  t.ok(world.state.services.get(key)?.revisions?.at(-1)?.skipsRun, "it has gone back");
+  const users = listUsers(world.state, store);
+  const plan = (sinceMs: number) => planMigrations(world.state, store, { sinceMs, users }).repeated;
+  t.strictSame([plan(0), plan(firstMs)], [[{ key }], []]);
+  world.submit({ kind: "trigger_job", service: key, nowMs: world.now });
+  world.run(30_000);
+  t.match(world.state.services.get(key)?.runs?.at(-1), { trigger: "manual", state: "succeeded" });
 });
 
 t.test(

@@ -5,7 +5,8 @@ import { isDatabase } from "../../../model/spec/database.ts";
 import { refersTo } from "../../../model/spec/host-references.ts";
 import { isJobMode, type ServiceSpec } from "../../../model/spec/index.ts";
 import { networksOf, podAttachments } from "../../../model/spec/network/network-names.ts";
-import { isSwitchedOff, runsOncePerRevision } from "../../../model/spec/service-queries.ts";
+import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
+import type { Restore } from "../../../model/state/backups/restore-record.ts";
 import { isServiceComplete } from "../../../model/state/finished-work.ts";
 import {
   allStorageMounts,
@@ -13,7 +14,7 @@ import {
   type Service,
   serviceKeyOf,
 } from "../../../model/state/index.ts";
-import { isMigration, isWithheld } from "../../../model/state/migrations.ts";
+import { findDeployedRevision, isMigration, isWithheld } from "../../../model/state/migrations.ts";
 import type { Store } from "./members.ts";
 
 /** All services and jobs that may write to the database, or to its files. */
@@ -83,28 +84,28 @@ type Period = {
   /** The time of the restored data. What jobs have done since then is undone. */
   readonly sinceMs: number;
   readonly users: readonly Service[];
+  /** The migrations of an earlier plan. They stay, even if an interrupted restore has let them fail. */
+  readonly planned?: Restore["migrations"];
 };
 
 /**
  * `repeated` has the migrations whose work the deployed services rely on, in order. `skipped` has
  * the other jobs whose work is undone.
  */
-export function planMigrations(state: ClusterState, store: Store, { sinceMs, users }: Period) {
+export function planMigrations(state: ClusterState, store: Store, period: Period) {
+  const { sinceMs, users, planned = [] } = period;
   const own = listDependencies(state, store.services);
   // What a server waits for prepares its files, and may convert them.
   const candidates = store.isServer
     ? users.filter((job) => !own.includes(job))
     : [...new Set([...users, ...own])];
   const undone = candidates.filter(
-    (job) =>
-      !canBeHeld(job) &&
-      job.runs?.some((run) => run.state === "succeeded" && (run.endedAtMs ?? 0) > sinceMs),
+    (job) => !canBeHeld(job) && listUndoneRuns(job, sinceMs).length > 0,
   );
   const repeated = listDependencies(state, [...store.services, ...users]).filter((job) => {
-    const last = job.runs?.at(-1);
-    const isCurrent = last?.state === "succeeded" && last.revision === job.revision;
-    const isRepeatable = runsOncePerRevision(job.spec) && isMigration(job.spec, state);
-    return undone.includes(job) && isRepeatable && isCurrent && !isWithheld(job);
+    if (!isMigration(job.spec, state)) return false;
+    if (planned.some(({ key }) => key === serviceKeyOf(job.spec))) return true;
+    return undone.includes(job) && isReliedOn(job, sinceMs);
   });
   return {
     repeated: repeated.map((job) => ({
@@ -113,4 +114,20 @@ export function planMigrations(state: ClusterState, store: Store, { sinceMs, use
     })),
     skipped: undone.filter((job) => !repeated.includes(job)),
   };
+}
+
+function listUndoneRuns({ runs = [] }: Service, sinceMs: number) {
+  return runs.filter((run) => run.state === "succeeded" && (run.endedAtMs ?? 0) > sinceMs);
+}
+
+/** Whether the deployed version of a job has done work since then, as opposed to one that went back. */
+function isReliedOn(job: Service, sinceMs: number): boolean {
+  if (!isWithheld(job)) {
+    const last = job.runs?.at(-1);
+    return last?.state === "succeeded" && last.revision === job.revision;
+  }
+  const deployed = findDeployedRevision(job, job.revision);
+  return listUndoneRuns(job, sinceMs).some(
+    ({ revision }) => findDeployedRevision(job, revision) === deployed,
+  );
 }

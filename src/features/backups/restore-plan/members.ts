@@ -3,6 +3,7 @@
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import { isDatabase, mayHoldData } from "../../../model/spec/database.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
+import type { Restore } from "../../../model/state/backups/restore-record.ts";
 import {
   allStorageMounts,
   type ClusterState,
@@ -53,6 +54,23 @@ export function findStore(state: ClusterState, subject: Subject): Store | undefi
     return { isServer, services: servicesOf(state, owners), members: [{ main: own, others: [] }] };
   const replicas = isAlone ? [] : [...listReplicaMounts(state, own), ...peers];
   return { isServer, services, members: [toMember(own), ...replicas.map(toMember)] };
+}
+
+/** The store of a restore as it is deployed now. Undefined if a service no longer has its volume. */
+export function findRecordedStore(state: ClusterState, restore: Restore): Store | undefined {
+  const all = allStorageMounts(state);
+  const mounts = restore.data.flatMap(
+    ({ volume, service, slot }) =>
+      all.find(
+        (mount) => mount.name === volume && mount.service === service && mount.slot === slot,
+      ) ?? [],
+  );
+  const [main, ...others] = mounts;
+  if (main === undefined || mounts.length < restore.data.length) return undefined;
+  const services = servicesOf(state, mounts);
+  // A record of cluster version 10 lacks the flag.
+  const isServer = restore.isServer ?? services.some(({ spec }) => isDatabase(spec.template));
+  return { isServer, services, members: [{ main, others }] };
 }
 
 /** Of several writers, such as a server and its exporter, those that look like the database. */

@@ -71,6 +71,8 @@ export const restoreSchema = z.object({
   isReverted: flag,
   /** The operator has agreed that files which the cluster does not count as data are replaced. */
   mayReplace: flag,
+  /** The database has clients on the network, whereas SQLite is part of an application. */
+  isServer: flag,
   /** The volume that the command has named comes first. */
   data: list(restoredDataSchema),
   databases: list(

@@ -53,9 +53,12 @@ export async function restoreDatabase(
   // A backup that has ended since the question is not the one that was confirmed.
   const confirmed = body.snapshots ? {} : { id: named.id, replace };
   const decided = isContinued ? { onlyContinue: true } : confirmed;
-  const { restore } = await requestPlan(session, volume, { ...body, ...decided });
-  if (restore === null) throw new CliError("conflict", `${volume} has just changed. Try again.`);
-  await new RestoreRun(session, restore, { source, detach: flags.detach }).finish();
+  const { restore: recorded } = await requestPlan(session, volume, { ...body, ...decided });
+  if (recorded === null) throw new CliError("conflict", `${volume} has just changed. Try again.`);
+  const restore = await new RestoreRun(session, recorded, {
+    source,
+    detach: flags.detach,
+  }).finish();
   const { data, databases, migrations } = restore;
   const { fields, note } = (await conclude?.()) ?? {};
   const backup = named.repository && { id: named.id, atMs: named.atMs, volume: named.source };

@@ -45,8 +45,11 @@ export class RestoreRun {
     this.#options = options;
   }
 
-  /** @throws CliError if it has failed and was undone, or if it is unfinished. */
-  async finish(): Promise<void> {
+  /**
+   * Returns the last record, which also has the services that were deployed meanwhile.
+   * @throws CliError if it has failed and was undone, or if it is unfinished.
+   */
+  async finish(): Promise<Restore> {
     const undone = `The restore of ${volumeOfRestore(this.#restore)} was undone, and the data is as it was before.`;
     if (this.#restore.isReverted) {
       await this.abort();
@@ -71,6 +74,7 @@ export class RestoreRun {
     await this.#end().catch((error: unknown) => {
       throw this.#toUnfinished(error);
     });
+    return this.#restore;
   }
 
   /** Returns to the data and the revisions with which the restore began. */
@@ -103,7 +107,7 @@ export class RestoreRun {
   }
 
   async #goForward(): Promise<void> {
-    const { phase, data, migrations } = this.#restore;
+    const { phase, data } = this.#restore;
     const hasDump = data.some(({ dump }) => dump);
     if (phase === "ending") return;
     if (phase === "downloading")
@@ -111,14 +115,13 @@ export class RestoreRun {
     // Half of a dump or of a migration may be in the data, whereas a recovery just goes on.
     if (phase !== "starting" || hasDump) await this.#replace();
     await this.#advance("starting");
-    const later = migrations.filter(({ isEarly }) => !isEarly);
-    if (this.#options.detach && !hasDump && later.length === 0) return;
+    const listLater = () => this.#restore.migrations.filter(({ isEarly }) => !isEarly);
+    if (this.#options.detach && !hasDump && listLater().length === 0) return;
     await this.#runStep("probe", ({ dump }) => dump !== undefined);
     await this.#runStep("load", ({ dump }) => dump !== undefined);
     await this.#awaitDatabases();
-    if (later.length === 0) return;
     await this.#advance("migrating");
-    await this.#migrate(later);
+    await this.#migrate(listLater());
   }
 
   async #replace(): Promise<void> {
@@ -131,6 +134,8 @@ export class RestoreRun {
     await this.#awaitOperations();
     await this.#runStep("prepare", ({ dump }) => dump !== undefined);
     await this.#setRevisions("to");
+    // This adds the migrations that were still running when the services stopped.
+    await this.#advance("replacing");
     await this.#migrate(this.#restore.migrations.filter(({ isEarly }) => isEarly));
   }
 

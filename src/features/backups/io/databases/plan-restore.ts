@@ -4,23 +4,15 @@ import { randomBytes } from "node:crypto";
 import { ApiError } from "../../../../api/contract/index.ts";
 import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
 import type { RouteRequest } from "../../../../api/server/handler.ts";
-import { isJobMode } from "../../../../model/spec/index.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../../../../model/state/index.ts";
-import { isInScope } from "../../../../model/state/namespace-scope.ts";
-import { isHalted } from "../../../../model/state/releases/release.ts";
+import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { findReadBlocker } from "../../../volumes/io/volume-locks.ts";
-import {
-  canBeHeld,
-  listDependencies,
-  listUsers,
-  planMigrations,
-} from "../../restore-plan/clients.ts";
-import type { Store } from "../../restore-plan/members.ts";
-import { planRevision } from "../../restore-plan/revision.ts";
+import { planServices } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseData } from "./choose-data.ts";
+
+const serverFlagMinVersion = 11;
 
 export type BeginRequest = RouteRequest<"beginRestore">;
 
@@ -33,17 +25,16 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
   const { store, data } = chosen;
   requireUnblocked(context, data, { stops: true });
   const isCopy = body.as !== undefined;
-  const { warnings, ...services } = planServices(context.state.get(), store, {
-    data,
-    within,
-    isCopy,
-  });
+  const state = context.state.get();
+  const { warnings, ...services } = planServices(state, store, { data, within, isCopy });
+  const isServer = store.isServer && clusterVersionOf(state) >= serverFlagMinVersion;
   const restore: Restore = {
     id: randomBytes(6).toString("hex"),
     // Higher than that of any earlier record, whose command may still be running.
-    attempt: context.state.get().index,
+    attempt: state.index,
     phase: "downloading",
     ...(body.replace && { mayReplace: true }),
+    ...(isServer && { isServer }),
     data,
     ...services,
   };
@@ -59,49 +50,4 @@ export function requireUnblocked(
     const blocker = findReadBlocker(context, { volume, node: findNode(context, node).id, stops });
     if (blocker) throw new ApiError("conflict", `Cannot restore ${volume} now. ${blocker}`);
   }
-}
-
-type Scope = {
-  readonly data: readonly RestoredData[];
-  readonly within: readonly string[] | undefined;
-  /** The data is that of another volume, on which none of these migrations has run. */
-  readonly isCopy: boolean;
-};
-
-function planServices(state: ClusterState, store: Store, { data, within, isCopy }: Scope) {
-  const all = listUsers(state, store);
-  const users = all.filter(({ spec }) => isInScope(within, spec.namespace));
-  const sinceMs = isCopy ? 0 : Math.min(...data.map(({ atMs }) => atMs));
-  const { repeated, skipped } = planMigrations(state, store, { sinceMs, users });
-  // The database cannot start without them, so they stop and start with it.
-  const needed = listDependencies(state, store.services);
-  const held = users.filter(canBeHeld);
-  const partners = held.filter((user) => needed.includes(user) && !isJobMode(user.spec.mode));
-  const databases = store.services.map((service) => {
-    const own = data.find(({ service: key }) => key === serviceKeyOf(service.spec));
-    const revision = own && !isCopy ? planRevision(state, service, own) : undefined;
-    return { ...toHeld(service), ...(revision && { revision }) };
-  });
-  const running = users.filter((job) => !canBeHeld(job) && job.runs?.at(-1)?.state === "active");
-  const warnings = [
-    users.length < all.length &&
-      "services outside this token's namespaces may use the database, and are not stopped",
-    running.length > 0 && `${namesOf(running)} may use the database, and a job is not stopped`,
-    skipped.length > 0 &&
-      `the restored data lacks the work of ${namesOf(skipped)}, which does not run again`,
-  ];
-  return {
-    databases: [...databases, ...partners.map(toHeld)],
-    clients: held.filter((user) => !partners.includes(user)).map(toHeld),
-    migrations: repeated,
-    warnings: warnings.filter((warning) => warning !== false),
-  };
-}
-
-function toHeld({ spec }: Service): Restore["clients"][number] {
-  return { key: serviceKeyOf(spec), ...(isHalted(spec) && { staysStopped: true }) };
-}
-
-function namesOf(services: readonly Service[]): string {
-  return services.map(({ spec }) => serviceKeyOf(spec)).join(", ");
 }

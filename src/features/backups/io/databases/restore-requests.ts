@@ -14,6 +14,7 @@ import {
   hasBegun,
 } from "../../../../model/state/backups/restores.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
+import { replanServices, requireCurrentPlan } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { fetchBackups, resolveAccess } from "../backup-requests.ts";
 import { chooseData } from "./choose-data.ts";
@@ -87,12 +88,21 @@ export async function advanceRestore(
   context: BackupContext,
   request: RouteRequest<"advanceRestore">,
 ): Promise<Restore> {
-  const { phase, kept } = request.body;
+  const { params, body, within } = request;
+  const { phase, kept } = body;
   const before = await findOwnRestore(context, request);
-  if (phase === "replacing" && !hasBegun(before))
+  const state = context.state.get();
+  if (phase === "replacing" && !hasBegun(before)) {
     requireUnblocked(context, before.data, { stops: false });
+    requireCurrentPlan(state, before);
+  }
+  // A CLI of 0.6 knows only the migrations of the first plan.
+  const hasMigrations = before.migrations.some(({ isEarly }) => !isEarly);
+  if (phase === "ending" && before.phase === "starting" && hasMigrations)
+    throw new ApiError("conflict", `The migrations of ${params.volume} have not run again.`);
+  const replans = phase === "replacing" || phase === "migrating";
   const restore: Restore = {
-    ...before,
+    ...(replans ? replanServices(state, before, within) : before),
     phase: phase ?? before.phase,
     ...(phase === "reverting" && { isReverted: true }),
     data: before.data.map((data) =>
@@ -100,7 +110,13 @@ export async function advanceRestore(
     ),
   };
   await record(context, { restore, ...(phase === undefined && { hasEnded: true }) }, request);
-  return restore;
+  // `apply` decides which services stay stopped.
+  return (
+    context.state
+      .get()
+      .restores?.find(({ id, attempt }) => id === restore.id && attempt === restore.attempt) ??
+    restore
+  );
 }
 
 export async function* runRestoreStep(
