@@ -37,6 +37,13 @@ export function isDatabase(template: TaskTemplate): boolean {
   return containersOf(template).some((container) => keepsDatabase(container.template));
 }
 
+/** Whether a container is a Redis, or a fork of it, that keeps its data. */
+export function isRedis(container: Container): boolean {
+  const targets = container.mounts.map(({ target }) => target).filter(isDataDirectory);
+  const names = [baseName(repositoryOf(container.image)), ...listPrograms(container), ...targets];
+  return keepsDatabase(container) && names.some((name) => /redis|valkey|keydb/.test(name));
+}
+
 /** Whether a template's port 9200 is that of Elasticsearch or its like, even one without storage. */
 export function mayBeSearchServer(template: TaskTemplate): boolean {
   const names = containersOf(template).map((each) => baseName(repositoryOf(each.template.image)));

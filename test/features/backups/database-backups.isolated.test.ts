@@ -18,6 +18,7 @@ import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
 import { assert, nodeId } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
+import { redisSaveHook } from "../../../src/model/state/backups/database-tools/redis.ts";
 import { stagedCopiesPath } from "../../../src/node/paths.ts";
 import { volume } from "../../api/server/admission/fixture.ts";
 import { update } from "../../automation/cluster-backup/fixtures.ts";
@@ -125,6 +126,33 @@ t.test("a database is also recognized by its image, and other data is not paused
   t.strictSame(listMethods(), ["live", "live", "paused", "paused"]);
 });
 
+t.test("Redis saves before it is copied, or the copy fails", async (t) => {
+  const { a, backUp, deploy, mountpoint, engine, pauses, restic } = await arrange(t);
+  rmSync(`${mountpoint}/PG_VERSION`);
+  deploy({ image: "valkey/valkey:9" });
+  engine.exitCode = 1;
+  const refusal = /did not save them. Start it with `--appendonly yes`/;
+  await t.rejects(backUp(), refusal);
+  await t.rejects(openExport(a.context, a.local, "data", options), refusal);
+  t.strictSame([pauses.count, restic.callsOf("backup")], [0, []]);
+  engine.exitCode = 0;
+  await backUp();
+  t.match(engine.commands.at(-1), /bgsave/);
+  engine.exitCode = 1;
+  deploy({ image: "valkey/valkey:9", coverage: { acceptsLive: true } });
+  await t.resolves(openExport(a.context, a.local, "data", options), "`live` declines it");
+});
+
+t.test("a Redis with a log, a Sentinel and a cache are not asked to save", async (t) => {
+  const needsSave = (...command: string[]) =>
+    redisSaveHook(template({ image: "redis:8", command })) !== undefined;
+  t.ok(needsSave("redis-server", "--appendonly", "no"));
+  t.notOk(needsSave("redis-server", "--appendonly", "yes"));
+  t.notOk(needsSave("sh", "-c", "exec redis-server --appendonly yes"));
+  t.notOk(needsSave("redis-server", "/etc/s.conf", "--sentinel"));
+  t.notOk(needsSave("redis-server", "--save", ""));
+});
+
 t.test("of an application with SQLite, only that volume is copied", async (t) => {
   const { backUp, mountpoint, listRead } = await arrange(t);
   rmSync(`${mountpoint}/PG_VERSION`);
@@ -193,7 +221,7 @@ t.test("one dump does not stand for several databases, or for an unknown one", a
   writeFileSync(`${hostPath}/ibdata1`, "");
   await t.rejects(backUp(), /It has several databases/);
   for (const marker of [`${hostPath}/ibdata1`, `${mountpoint}/PG_VERSION`]) rmSync(marker);
-  deploy({ image: "redis:8" });
+  deploy({ image: "couchdb:3" });
   await t.rejects(backUp(), /Skein knows no tool for it/);
   t.strictSame([engine.commands, restic.callsOf("backup")], [[], []]);
 });

@@ -13,8 +13,9 @@ import {
   hasDatabaseStarted,
   InconsistentDataError,
 } from "./capture-databases.ts";
-import { type DataName, findVolumeDirectory } from "./live-data.ts";
+import { findVolumeDirectory, type LiveData } from "./live-data.ts";
 import { readArchive } from "./read-archive.ts";
+import { saveRedis } from "./save-redis.ts";
 
 /** Disposal deletes the copy or the dump that it needed. */
 export type OpenExport = AsyncDisposable & {
@@ -34,7 +35,9 @@ export async function openExport(
   { signal }: Abortable,
 ): Promise<OpenExport> {
   await using held = new AsyncDisposableStack();
-  const data = await describeVolume(deps, local, volume, { signal });
+  const named = nameData(deps, volume);
+  if (!named.acceptsLive) await saveRedis(deps, named, { signal });
+  const data = await describeVolume(deps, local, named, { signal });
   const captures = await captureDatabases(deps, data ? [data] : [], { held, signal });
   const capture = captures.get(volume);
   if (capture?.error) throw toApiError(capture.error);
@@ -53,26 +56,30 @@ export async function openExport(
   return Object.assign(held.move(), { wasPaused, warning: describeDump(capture), read });
 }
 
+function nameData(deps: VolumeDeps, volume: string): Omit<LiveData, "parts"> {
+  const state = deps.state.get();
+  const name = recordNameOf(state, volume);
+  const { backup, coverage } = declaredProtection(state, name);
+  const kind = storageOf(state).get(name)?.kind ?? "volume";
+  return { name, volume, kind, acceptsLive: (coverage ?? backup)?.acceptsLive };
+}
+
 /** Undefined for a pooled volume, which is read from a snapshot, and for a missing one. */
 async function describeVolume(
   deps: VolumeDeps,
   local: LocalVolumes,
-  volume: string,
+  data: Omit<LiveData, "parts">,
   options: Abortable,
 ) {
+  const { volume } = data;
   const [view] = await local.views(volume, options);
   if (view === undefined || view.role !== undefined) return undefined;
-  const state = deps.state.get();
-  const name = recordNameOf(state, volume);
-  const data: DataName = { name, volume, kind: storageOf(state).get(name)?.kind ?? "volume" };
-  const { backup, coverage } = declaredProtection(state, name);
   const { container, target } =
-    locationsOfVolume(state, volume)
+    locationsOfVolume(deps.state.get(), volume)
       .flatMap(({ imageVolumes = [] }) => imageVolumes)
       .find((anonymous) => anonymous.name === volume) ?? {};
   const path = await findVolumeDirectory(local, view, options);
-  const acceptsLive = (coverage ?? backup)?.acceptsLive;
-  return { ...data, acceptsLive, parts: [{ path, container, target }] };
+  return { ...data, parts: [{ path, container, target }] };
 }
 
 function describeDump({ command }: Partial<Capture> = {}): string | undefined {
