@@ -36,6 +36,7 @@ pg_dumpall -w --clean --if-exists -f "$dump"
  * already has a role, a database and whatever the image's init scripts create. So each database is
  * dropped before it is filled, existing roles are kept, and the statements of `--clean` are left out.
  * The start of a single database's dump is held until it shows whether it creates that database.
+ * TimescaleDB refuses the statements for its own tables outside its restore mode.
  */
 const rewrite = String.raw`
 ${awkFail}
@@ -77,6 +78,15 @@ creates && /^CREATE DATABASE / {
   creates = 0
 }
 $0 == "CREATE SCHEMA public;" { $0 = "CREATE SCHEMA IF NOT EXISTS public;" }
+/^CREATE EXTENSION IF NOT EXISTS timescaledb WITH SCHEMA .*;$/ {
+  timescale = substr($0, index($0, " WITH SCHEMA ") + 13)
+  sub(/;$/, ".timescaledb", timescale)
+  $0 = $0 "\nSELECT " timescale "_pre_restore();"
+}
+timescale && /^-- PostgreSQL database dump complete$/ {
+  print "SELECT " timescale "_post_restore();"
+  timescale = ""
+}
 /^COPY .* FROM stdin;$/ { copying = 1 }
 { if (begun) print; else held = held $0 "\n" }
 END {
