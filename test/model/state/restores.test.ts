@@ -4,6 +4,7 @@ import t from "tap";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
 import { isHalted } from "../../../src/model/state/releases/release.ts";
+import { listSpecsToSave } from "../../../src/model/state/releases/saved-specs.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { restoreOf } from "./restore-records.ts";
@@ -111,6 +112,18 @@ t.test("a restore ends although one of its clients was removed", async (t) => {
   world.submit({ kind: "remove_services", services: [serviceKey("shop", "web")] });
   record({ ...restore, phase: "ending" }, { hasEnded: true });
   t.strictSame([world.state.restores, listHalted()], [undefined, []]);
+});
+
+t.test("a backup of the state has the stops of users, and not those of a restore", async (t) => {
+  const { world, record, listHalted } = arrange();
+  const web = serviceKey("shop", "web");
+  const restore = { ...restoreOf("shop"), clients: [{ key: web }, { key: report }] };
+  const listSaved = () => listSpecsToSave(world.state).specs.filter(isHalted).map(({ name }) => name);
+  record(restore);
+  record({ ...restore, phase: "replacing" });
+  t.strictSame([listHalted().length, listSaved()], [3, []]);
+  world.submit({ kind: "steer_service", service: web, action: "stop", nowMs: world.now });
+  t.strictSame(listSaved(), ["web"]);
 });
 
 t.test("at most 100 restores are unfinished, and those can still end", async (t) => {

@@ -6,6 +6,7 @@ import { isProvisional, oldestFirst } from "../claims/claims.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { isAddressFree } from "../fsm/apply-addresses.ts";
 import { withFormerRoutes } from "../network/legacy-former-routes.ts";
+import { withoutRestoreStop } from "../releases/saved-specs.ts";
 import { pinClasses } from "../routes/route-classes.ts";
 import { desiredReplicas } from "../scaling.ts";
 import type { SavedObject } from "./object-commands.ts";
@@ -47,11 +48,12 @@ export function exportObjects(state: ClusterState): SavedObject[] {
         ...object
       }) => {
         const service = key && state.services.get(key);
+        const spec = service && withoutRestoreStop(state, currentSpec(service));
         return {
           object,
           createdAtMs,
           ...(record && { record: pinClasses(state, record) }),
-          ...(service && { spec: withFormerRoutes(state, currentSpec(service)) }),
+          ...(spec && { spec: withFormerRoutes(state, spec) }),
         };
       },
     );

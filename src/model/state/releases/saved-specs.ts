@@ -3,8 +3,10 @@
 import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
 import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
+import { listBegunRestores } from "../backups/restores.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { findMatchingSpec, listWaitingServices } from "../migrations.ts";
+import { withHalt } from "./release.ts";
 import { isLeftOut } from "./undone-releases.ts";
 
 /**
@@ -28,10 +30,19 @@ export function listSpecsToSave(state: ClusterState): {
 /** A service that was left out never starts, so the failed migration that it waits for is not saved. */
 export function findSpecToSave(state: ClusterState, service: Service): ServiceSpec {
   const waiting = listWaitingServices(state.services, service);
-  return findMatchingSpec(
+  const matching = findMatchingSpec(
     service,
     waiting.filter((each) => !isLeftOut(state, each)),
   );
+  return withoutRestoreStop(state, matching);
+}
+
+/** The spec as a restore will leave it. The record of the restore is not saved, so nothing else would. */
+export function withoutRestoreStop(state: ClusterState, spec: ServiceSpec): ServiceSpec {
+  const held = listBegunRestores(state)
+    .flatMap(({ databases, clients }) => [...databases, ...clients])
+    .find(({ key }) => key === serviceKeyOf(spec));
+  return held === undefined ? spec : withHalt(spec, held.staysStopped === true);
 }
 
 function withoutDependencies(spec: ServiceSpec, removed: ReadonlySet<ServiceKey>): ServiceSpec {
