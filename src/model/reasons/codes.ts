@@ -112,6 +112,7 @@ export const errorCodes = {
   namespace_full: "The change would exceed the namespace's limit on replicated state.",
   cluster_full: "The change would exceed the cluster's limit on replicated state.",
   no_backup: "The volume has no backup repository, or that has no matching backup.",
+  restore_superseded: "Another command has taken over the restore, or has ended it.",
   policy_denied: "The change violates an admission policy.",
   policy_unavailable: "An admission policy could not check an image. A retry may succeed.",
   upgrade_pending: "The daemon waits to upgrade the state of a release before the previous one.",

@@ -6,7 +6,7 @@ import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
 import { perTier } from "../../tier.ts";
-import { killedAfter, project, startRestoredCluster, withDump } from "./restored-cluster.ts";
+import { actingAfter, killedAfter, project, startRestoredCluster, withDump } from "./restored-cluster.ts";
 
 type Cluster = Awaited<ReturnType<typeof startRestoredCluster>>;
 
@@ -82,6 +82,19 @@ t.test(
     }
   },
 );
+
+t.test("a command that is taken over says only who has done that", async (t) => {
+  const cluster = await startRestoredCluster(t, project("shop"));
+  const { addBackup, restore, output, client, session, world } = cluster;
+  addBackup("shop_data", files, withDump);
+  const request = { params: { volume: "shop_data" }, body: {}, signal: session().signal };
+  const takeOver = () => client.call("beginRestore", request);
+  await t.rejects(restore("shop_data", flags, actingAfter(cluster, "replacing", takeOver)), {
+    message: /^Another command, by .+, has taken over the restore of shop_data\.$/,
+  });
+  t.notMatch(output.join(""), /undo/);
+  t.equal(world.state.restores?.[0]?.phase, "replacing");
+});
 
 t.test("an unfinished restore holds its clients, its backups and other restores", async (t) => {
   const cluster = await startRestoredCluster(t, project("shop"));

@@ -81,7 +81,7 @@ t.test("a copy to a cordoned node is refused, since the task could not follow", 
 
 t.test("a failed copy leaves the task on its node and records an event", async (t) => {
   const faults: Record<string, (fixture: VolumeFixture, client: AbortController) => void> = {
-    "cannot be reached": ({ hub, b, c }) => hub.cut(b.id, c.id),
+    "does not respond. Check its daemon and network.$": ({ hub, b, c }) => hub.cut(b.id, c.id),
     "The command was interrupted": (_, client) => client.abort(),
     "b is not responding": ({ world, settle }) => {
       world.setMember("b", "failed");

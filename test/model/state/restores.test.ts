@@ -126,6 +126,19 @@ t.test("a backup of the state has the stops of users, and not those of a restore
   t.strictSame(listSaved(), ["web"]);
 });
 
+t.test("deleting the volume ends its restore", async (t) => {
+  const { world, record, listHalted } = arrange();
+  world.run(10_000, undefined, 1_000);
+  const restore = restoreOf("shop");
+  record(restore);
+  record({ ...restore, phase: "replacing" });
+  world.submit({ kind: "remove_services", services: [serviceKey("shop", "db")] });
+  world.run(30_000, undefined, 1_000);
+  t.strictSame(listHalted(), ["shop/web"], "the volume may still be half restored");
+  world.submit({ kind: "forget_volume", volume: "shop_data", nodeId: nodeId("n1") });
+  t.strictSame([world.state.restores, listHalted()], [undefined, []]);
+});
+
 t.test("at most 100 restores are unfinished, and those can still end", async (t) => {
   const { record } = arrange();
   for (let number = 1; number <= 100; number += 1) record(restoreOf(`shop${number}`));

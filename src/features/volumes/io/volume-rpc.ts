@@ -7,7 +7,6 @@ import { isDownStatus } from "../../../model/state/observations.ts";
 import {
   describeRpcFailure,
   NetworkError,
-  NotServedError,
   type PullProtocol,
   type StreamClient,
   type StreamHandler,
@@ -40,11 +39,8 @@ export function serveVolumeRpc<Request, Response>(
       options.signal.throwIfAborted();
       if (!(error instanceof NetworkError)) throw asApiError(error);
       const name = nodeName(deps.state.get(), node);
-      const message =
-        error instanceof NotServedError
-          ? describeRpcFailure(error, name)
-          : `${name} cannot be reached: ${error.message.replace(/\.$/, "")}. Check its daemon and network.`;
-      throw new ApiError("unreachable", message);
+      deps.logger.warn({ node: name, protocol: protocol.id, error: error.message }, "a call has failed");
+      throw new ApiError("unreachable", describeRpcFailure(error, name));
     }
   };
 }

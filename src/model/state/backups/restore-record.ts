@@ -66,6 +66,8 @@ export const restoreSchema = z.object({
   id: z.string().regex(/^\w{1,32}$/),
   /** Rises with each command that works on its data. Only the last of them may go on. */
   attempt: z.int().positive(),
+  /** Who has given the last of those commands. */
+  author: name.optional(),
   phase: restorePhaseSchema,
   /** It has failed or was aborted, and ends with the data that it began with. */
   isReverted: flag,

@@ -3,6 +3,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { locationsOfData } from "../backups/data-locations.ts";
 import type { Restore } from "../backups/restore-record.ts";
 import {
   describeUnfinishedRestore,
@@ -125,7 +126,23 @@ export function reconcileRestores(
   if (updated.some((restore) => !restores.includes(restore))) state = withRestores(state, updated);
   for (const { key } of restores.flatMap(listHeldServices))
     state = setHalted(state, key, true, state.services.get(key)?.updatedAtMs ?? 0);
+  for (const restore of updated) {
+    // Nothing is left to restore or to return to, and the record would refuse the next deploy.
+    const isDeleted = hasLocation(before, restore) && !hasLocation(state, restore);
+    if (isDeleted) state = endRestore(state, restore);
+  }
   return { ...applied, state };
+}
+
+function hasLocation(state: ClusterState, { data }: Restore): boolean {
+  return data.some(({ volume }) => locationsOfData(state, volume).length > 0);
+}
+
+function endRestore(state: ClusterState, restore: Restore): ClusterState {
+  let next = withRestores(state, state.restores?.filter(({ id }) => id !== restore.id) ?? []);
+  for (const { key, staysStopped } of listHeldServices(restore))
+    if (!staysStopped) next = setHalted(next, key, false, next.services.get(key)?.updatedAtMs ?? 0);
+  return next;
 }
 
 /** A client that someone stops during the restore is not started at its end. */

@@ -33,6 +33,11 @@ type Options = {
 const unfinishedCodes = ["unreachable", "no_quorum", "timed_out", "not_placeable"] as const;
 const withdrawalTimeoutMs = 10_000;
 
+/** The restore is then no longer this command's to continue or to undo. */
+function isSuperseded(error: unknown): boolean {
+  return hasReason(error, "restore_superseded");
+}
+
 /** The cluster records only the phase. Whatever happens within one can be repeated. */
 export class RestoreRun {
   readonly #session: Session;
@@ -61,8 +66,9 @@ export class RestoreRun {
       const isUntouched = !hasBegun(this.#restore);
       if (isUntouched && this.#session.signal.aborted) return await this.#withdraw();
       if (!isUntouched && this.#mayContinueAfter(error)) throw this.#toUnfinished(error);
-      if (!isUntouched) this.#session.note("the restore has failed, and is being undone\n");
       await this.abort().catch((cause: unknown) => {
+        // The other command has caused the first error too.
+        if (isSuperseded(cause)) throw cause;
         // Both may have failed in the same way, as when a node is down.
         const lines = new Set([error, cause].flatMap((each) => messageOf(each).split("\n")));
         throw new CliError("failed", [...lines].join("\n"), { cause });
@@ -151,7 +157,7 @@ export class RestoreRun {
   async #end(): Promise<void> {
     const { client, signal, note } = this.#session;
     const warn = (error: unknown) => {
-      if (signal.aborted) throw error;
+      if (signal.aborted || isSuperseded(error)) throw error;
       note(`warning: the files that the restore has kept were not deleted: ${messageOf(error)}\n`);
     };
     if (this.#restore.phase !== "downloading") await this.#advance("ending");
@@ -165,6 +171,7 @@ export class RestoreRun {
 
   async #stop(phase: "replacing" | "reverting"): Promise<void> {
     const { databases, clients } = await this.#advance(phase);
+    if (phase === "reverting") this.#session.note("undoing the restore\n");
     const keys = [...clients, ...databases].map(({ key }) => key);
     this.#session.note(`stopping ${keys.join(", ")}\n`);
     const quiet = { ...this.#session, note: () => undefined };
@@ -272,11 +279,12 @@ export class RestoreRun {
 
   #mayContinueAfter(error: unknown): boolean {
     const lacksRepository = codeOf(error) === "invalid" && hasReason(error, "no_backup");
-    const isInconclusive = [...unfinishedCodes, "stale", "busy"].includes(codeOf(error) ?? "");
+    const isInconclusive = [...unfinishedCodes, "busy"].includes(codeOf(error) ?? "");
     return this.#session.signal.aborted || isInconclusive || lacksRepository;
   }
 
-  #toUnfinished(error: unknown): CliError {
+  #toUnfinished(error: unknown): unknown {
+    if (isSuperseded(error)) return error;
     const remedy = describeUnfinishedRestore(this.#restore);
     if (this.#session.signal.aborted) return new CliError("interrupted", remedy, { cause: error });
     const code = unfinishedCodes.find((known) => known === codeOf(error));

@@ -5,14 +5,11 @@ import { ApiError } from "../../../../api/contract/index.ts";
 import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
 import type { RouteRequest } from "../../../../api/server/handler.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
-import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { findReadBlocker } from "../../../volumes/io/volume-locks.ts";
 import { planServices } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseData } from "./choose-data.ts";
-
-const serverFlagMinVersion = 11;
 
 export type BeginRequest = RouteRequest<"beginRestore">;
 
@@ -27,14 +24,14 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
   const isCopy = body.as !== undefined;
   const state = context.state.get();
   const { warnings, ...services } = planServices(state, store, { data, within, isCopy });
-  const isServer = store.isServer && clusterVersionOf(state) >= serverFlagMinVersion;
   const restore: Restore = {
     id: randomBytes(6).toString("hex"),
     // Higher than that of any earlier record, whose command may still be running.
     attempt: state.index,
+    author: request.author,
     phase: "downloading",
     ...(body.replace && { mayReplace: true }),
-    ...(isServer && { isServer }),
+    ...(store.isServer && { isServer: true }),
     data,
     ...services,
   };

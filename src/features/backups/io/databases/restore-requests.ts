@@ -13,6 +13,7 @@ import {
   findRestoreRecord,
   hasBegun,
 } from "../../../../model/state/backups/restores.ts";
+import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
 import { replanServices, requireCurrentPlan } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
@@ -22,6 +23,8 @@ import { noRestore, planRestore, requireUnblocked } from "./plan-restore.ts";
 
 type BeginRequest = RouteRequest<"beginRestore">;
 type StepRequest = RouteRequest<"runRestoreStep">;
+
+const authorAndServerMinVersion = 11;
 
 export async function beginRestore(
   context: BackupContext,
@@ -58,7 +61,7 @@ export async function beginRestore(
 }
 
 async function takeOver(context: BackupContext, request: BeginRequest, earlier: Restore) {
-  const restore = { ...earlier, attempt: earlier.attempt + 1 };
+  const restore = { ...earlier, attempt: earlier.attempt + 1, author: request.author };
   if (!request.body.dryRun) await record(context, { restore }, request);
   return { restore, isContinued: true, warnings: [] };
 }
@@ -184,7 +187,11 @@ async function findOwnRestore(
   await context.catchUp({ signal });
   const restore = findRestoreRecord(context.state.get(), params.volume);
   if (restore?.attempt === body.attempt) return restore;
-  throw new ApiError("conflict", `Another command has taken over the restore of ${params.volume}.`);
+  const other = restore?.author ? `Another command, by ${restore.author},` : "Another command";
+  const action = restore === undefined ? "ended" : "taken over";
+  throw new ApiError("conflict", `${other} has ${action} the restore of ${params.volume}.`, {
+    reason: "restore_superseded",
+  });
 }
 
 async function record(
@@ -192,7 +199,9 @@ async function record(
   change: { readonly restore: Restore; readonly hasEnded?: true },
   { author, signal }: CallerContext,
 ): Promise<void> {
-  const command = { kind: "record_restore", ...change, nowMs: clock.now() } as const;
+  const { author: _author, isServer: _isServer, ...of06 } = change.restore;
+  const restore = clusterVersionOf(state.get()) >= authorAndServerMinVersion ? change.restore : of06;
+  const command = { kind: "record_restore", ...change, restore, nowMs: clock.now() } as const;
   const outcome = await submit(command, { author, signal });
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   await whenCell(state, ({ index }) => index >= outcome.index, { signal });
