@@ -19,6 +19,8 @@ import { plantedReleaseBugs } from "./releases/planted-bugs.ts";
 import { runReleaseWorld } from "./releases/world.ts";
 import { plantedReplicationBugs } from "./replication/planted-bugs.ts";
 import { runReplicationWorld } from "./replication/world.ts";
+import { plantedRestoreBugs } from "./restores/planted-bugs.ts";
+import { runRestoreWorld } from "./restores/world.ts";
 import { plantedRotationBugs } from "./rotation/planted-bugs.ts";
 import { runRotationWorld } from "./rotation/world.ts";
 import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
@@ -355,6 +357,24 @@ const staleDisk: Simulation = {
   },
 };
 
+const restoreWorlds = new MutatedWorlds<typeof import("./restores/world.ts")>({
+  url: new URL("./restores/world.ts", import.meta.url),
+  bugs: plantedRestoreBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const restores: Simulation = {
+  name: "restores",
+  summary: "overlapping and interrupted restores of a database, among deploys and stops",
+  bugs: plantedRestoreBugs,
+  requiresSection: true,
+  prepare: (bug) => restoreWorlds.load(bug),
+  run: async ({ seed, bug, print }) => {
+    const world = bug === undefined ? { runRestoreWorld } : await restoreWorlds.load(bug);
+    return await world.runRestoreWorld({ seed, ...(print && { print }) });
+  },
+};
+
 export const simulations: readonly Simulation[] = [
   raft,
   gossip,
@@ -370,6 +390,7 @@ export const simulations: readonly Simulation[] = [
   failover,
   rotation,
   staleDisk,
+  restores,
 ];
 
 export function findByName<Value extends { readonly name: string }>(

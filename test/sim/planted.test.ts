@@ -8,6 +8,7 @@ import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { plantedOverloadBugs } from "../../sim/gossip/planted-overload-bugs.ts";
 import { plantedReleaseBugs } from "../../sim/releases/planted-bugs.ts";
 import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
+import { plantedRestoreBugs } from "../../sim/restores/planted-bugs.ts";
 import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedShutdownBugs } from "../../sim/shutdown/planted-bugs.ts";
@@ -30,6 +31,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedStorageBugs,
     ...plantedReplicationBugs,
     ...plantedReleaseBugs,
+    ...plantedRestoreBugs,
   ]) {
     const source = readFileSync(new URL(`../../src/${file}`, import.meta.url), "utf8");
     t.equal(source.split(find).length - 1, 1, `${file}: ${name}`);

@@ -6,7 +6,13 @@ import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
 import { perTier } from "../../tier.ts";
-import { actingAfter, killedAfter, project, startRestoredCluster, withDump } from "./restored-cluster.ts";
+import {
+  actingAfter,
+  killedAfter,
+  project,
+  startRestoredCluster,
+  withDump,
+} from "./restored-cluster.ts";
 
 type Cluster = Awaited<ReturnType<typeof startRestoredCluster>>;
 

@@ -116,7 +116,11 @@ volumes: {data: {}}`;
   const { world, store } = deploy(project("1"));
   const key = serviceKey("shop", "web-pre-start-1");
   const firstMs = world.now;
-  world.submit({ kind: "put_services", specs: parseValid(project("bad")).services, nowMs: world.now });
+  world.submit({
+    kind: "put_services",
+    specs: parseValid(project("bad")).services,
+    nowMs: world.now,
+  });
   world.run(120_000);
   t.ok(world.state.services.get(key)?.revisions?.at(-1)?.skipsRun, "it has gone back");
   const users = listUsers(world.state, store);

@@ -18,7 +18,11 @@ const image = "skein-test/redis:1";
 const password = "two $words";
 
 /** Sets a key, runs the hook, and returns its result with what the server's files then have. */
-async function save(t: Test, command: string[], { login = ["-a", password], variables = [""] } = {}) {
+async function save(
+  t: Test,
+  command: string[],
+  { login = ["-a", password], variables = [""] } = {},
+) {
   const toFlags = (all: readonly string[]) => all.filter(Boolean).map((each) => `--env=${each}`);
   const flags = toFlags([`SECRET=${password}`, ...variables]);
   const run = ["run", "--detach", "--network=none", ...flags, image, ...command];
@@ -38,7 +42,8 @@ t.test("Redis saves its last write, wherever its password is", { skip, timeout }
   buildImage(image, shortDirectory(t));
   const saved = { status: 0, stderr: "", files: "/data/dump.rdb" };
   const script = (text: string) => ["sh", "-c", text];
-  const fromInput = (more = "") => script(`printf 'requirepass "%s"\\n${more}' "$SECRET" | redis-server -`);
+  const fromInput = (more = "") =>
+    script(`printf 'requirepass "%s"\\n${more}' "$SECRET" | redis-server -`);
   t.strictSame(await save(t, ["redis-server"], { login: [] }), saved, "by default");
   const login = ["-a", password, "-p", "7000"];
   const direct = ["redis-server", "--port", "7000", "--requirepass", password];

@@ -118,7 +118,10 @@ t.test("a backup of the state has the stops of users, and not those of a restore
   const { world, record, listHalted } = arrange();
   const web = serviceKey("shop", "web");
   const restore = { ...restoreOf("shop"), clients: [{ key: web }, { key: report }] };
-  const listSaved = () => listSpecsToSave(world.state).specs.filter(isHalted).map(({ name }) => name);
+  const listSaved = () =>
+    listSpecsToSave(world.state)
+      .specs.filter(isHalted)
+      .map(({ name }) => name);
   record(restore);
   record({ ...restore, phase: "replacing" });
   t.strictSame([listHalted().length, listSaved()], [3, []]);

@@ -39,7 +39,10 @@ export function serveVolumeRpc<Request, Response>(
       options.signal.throwIfAborted();
       if (!(error instanceof NetworkError)) throw asApiError(error);
       const name = nodeName(deps.state.get(), node);
-      deps.logger.warn({ node: name, protocol: protocol.id, error: error.message }, "a call has failed");
+      deps.logger.warn(
+        { node: name, protocol: protocol.id, error: error.message },
+        "a call has failed",
+      );
       throw new ApiError("unreachable", describeRpcFailure(error, name));
     }
   };

@@ -200,7 +200,8 @@ async function record(
   { author, signal }: CallerContext,
 ): Promise<void> {
   const { author: _author, isServer: _isServer, ...of06 } = change.restore;
-  const restore = clusterVersionOf(state.get()) >= authorAndServerMinVersion ? change.restore : of06;
+  const restore =
+    clusterVersionOf(state.get()) >= authorAndServerMinVersion ? change.restore : of06;
   const command = { kind: "record_restore", ...change, restore, nowMs: clock.now() } as const;
   const outcome = await submit(command, { author, signal });
   if (outcome.kind === "rejected") throw rejectionError(outcome);
