@@ -1,13 +1,19 @@
 // What may happen while a database's restore downloads, and has stopped nothing yet.
 
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
 import t, { type Test } from "tap";
 import { detectBackupAlerts } from "../../../src/features/alerts/backup-alerts.ts";
 import { stagingPath } from "../../../src/features/backups/io/snapshot-layout.ts";
 import { findReadBlocker } from "../../../src/features/volumes/io/volume-locks.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { until } from "../../until.ts";
-import { actingAfter, killedAfter, project, startRestoredCluster } from "./restored-cluster.ts";
+import {
+  actingAfter,
+  killedAfter,
+  project,
+  startRestoredCluster,
+  writeFiles,
+} from "./restored-cluster.ts";
 
 const flags = { replace: true, detach: true };
 
@@ -124,4 +130,34 @@ t.test("the API ends no restore whose migrations were left out", async (t) => {
   const body = { attempt: world.state.restores?.[0]?.attempt ?? 0, phase: "ending" } as const;
   const request = { params: { volume: "shop_data" }, body, signal: session().signal };
   await t.rejects(client.call("advanceRestore", request), /have not run again/);
+});
+
+t.test("a restore that has no room downloads and stops nothing", async (t) => {
+  const { restore, addBackup, restic, starts, world } = await arrange(t);
+  addBackup("shop_data", { PG_VERSION: "17", rows: "large" }, { bytes: 2 ** 52 });
+  starts.length = 0;
+  await t.rejects(restore("shop_data", flags), /needs .* must stay free for running services/);
+  t.strictSame([restic.callsOf("restore"), starts, world.state.restores], [[], [], undefined]);
+});
+
+t.test("the holes of a sparse file need no room", async (t) => {
+  const { restore, addBackup, directoryOf, rowsOf } = await arrange(t);
+  const bytes = 2 ** 43;
+  writeFiles(directoryOf("shop_data"), { map: "" });
+  truncateSync(`${directoryOf("shop_data")}/map`, bytes);
+  addBackup("shop_data", { PG_VERSION: "17", rows: "sparse" }, { bytes });
+  await restore("shop_data", flags);
+  t.equal(rowsOf("shop_data"), "sparse");
+});
+
+t.test("the download becomes the volume's files without a copy", async (t) => {
+  const cluster = await arrange(t);
+  const { restore, directoryOf, context } = cluster;
+  const staging = stagingPath(context);
+  let inode: number | undefined;
+  const findInode = () => {
+    inode = statSync(`${staging}/${readdirSync(staging)[0]}/_data/rows`).ino;
+  };
+  await restore("shop_data", flags, actingAfter(cluster, "download", findInode));
+  t.equal(statSync(`${directoryOf("shop_data")}/rows`).ino, inode);
 });

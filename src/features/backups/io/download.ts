@@ -1,11 +1,12 @@
 import { existsSync } from "node:fs";
 import { mkdir, mkdtempDisposable, rename } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
-import type { Abortable } from "../../../lib/index.ts";
+import { type Abortable, abortOnDispose } from "../../../lib/index.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
+import { requireRoom, watchRoom } from "./restore-room.ts";
 import { readLayout } from "./snapshot-layout.ts";
 
 export type RestoreRequest = {
@@ -38,7 +39,7 @@ export async function download(
     await rename(downloaded, downloaded + partialSuffix);
     await runProgram(["mv", "--no-target-directory", downloaded + partialSuffix, root], options);
   } else {
-    await (await openRepository(deps, request.access, options)).restore(backup.id, root, options);
+    await fetchFiles(deps, request, root, options);
   }
   const layout = await readLayout(backup, root);
   return Object.assign(cleanup.move(), layout, { root });
@@ -47,18 +48,42 @@ export async function download(
 /** Fetches a backup for the next {@link download}, so that its tasks need not stop for that. */
 export async function downloadAhead(
   deps: BackupDeps,
-  { access, backup, downloaded }: Required<RestoreRequest>,
+  request: Required<RestoreRequest>,
   options: Abortable,
 ): Promise<void> {
+  const { downloaded } = request;
   if (existsSync(downloaded)) return;
   const partial = downloaded + partialSuffix;
   await removeTree(partial, options);
   await mkdir(partial, { mode: 0o700 });
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => removeTree(partial, deps));
-  await (await openRepository(deps, access, options)).restore(backup.id, partial, options);
+  await fetchFiles(deps, request, partial, options);
   await runProgram(["sync", "-f", partial], options);
   await rename(partial, downloaded);
+}
+
+async function fetchFiles(
+  deps: BackupDeps,
+  request: RestoreRequest,
+  target: string,
+  options: Abortable,
+) {
+  const directory = dirname(target);
+  const { volume, access, backup, replace, downloaded } = request;
+  const { repository } = access;
+  const { bytes = 0 } = backup;
+  const keepsFiles = downloaded !== undefined;
+  if (replace)
+    await requireRoom(deps, { volume, repository, directory, bytes, keepsFiles }, options);
+  using watching = new DisposableStack();
+  // Such a download goes straight into the pool, which no other service writes to.
+  const isInPool = !replace && deps.local.isPooled(volume);
+  const lowSpace = isInPool
+    ? []
+    : [watchRoom(deps, directory, { signal: abortOnDispose(watching) })];
+  const signal = AbortSignal.any([options.signal, ...lowSpace]);
+  await (await openRepository(deps, access, options)).restore(backup.id, target, { signal });
 }
 
 export async function removeTree(path: string, { signal }: Abortable): Promise<void> {

@@ -1,7 +1,7 @@
 // Fills engine volumes from a backup: a named or synced one, or all anonymous ones of a service.
 
 import { chmod, lstat, mkdir } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Abortable } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
@@ -15,6 +15,7 @@ import { findFilledLocation } from "../restore-target.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
 import { download, type RestoreRequest } from "./download.ts";
 import { openRepository } from "./open-repository.ts";
+import { canLink } from "./restore-room.ts";
 import { type Manifest, stagingPath } from "./snapshot-layout.ts";
 
 /** With a `target`, it gets only the part of a backup that was mounted there. */
@@ -29,7 +30,7 @@ export async function fillEmpty(deps: BackupDeps, request: RestoreRequest, { sig
     async (directory, filling) => {
       await using files = await download(deps, request, directory, filling);
       checkParts(request, files.parts, destinations);
-      await copyParts(deps, { files, destinations, method: "--link" }, filling);
+      await copyParts(deps, { files, destinations }, filling);
     },
     { signal },
   );
@@ -52,7 +53,7 @@ export async function replaceFiles(
   // This cannot be undone, so it continues if the client disconnects.
   return await deps.fillVolume(
     { ...toFillRequest(deps, request, destinations), sizeBytes },
-    (_, filling) => copyParts(deps, { files, destinations, method: "--reflink=auto" }, filling),
+    (_, filling) => copyParts(deps, { files, destinations }, filling),
     deps,
   );
 }
@@ -123,12 +124,11 @@ function findOwner({ state }: BackupDeps, { backup }: RestoreRequest): string | 
 type Copy = {
   readonly files: Manifest;
   readonly destinations: readonly Destination[];
-  readonly method: string;
 };
 
 async function copyParts(
   deps: BackupDeps,
-  { files, destinations, method }: Copy,
+  { files, destinations }: Copy,
   filling: Abortable & { directoryOf(volume: string): string },
 ): Promise<void> {
   for (const destination of destinations) {
@@ -137,17 +137,21 @@ async function copyParts(
     for (const { path, container, target } of parts) {
       // In one new volume, several anonymous volumes get a directory each.
       const subdirectory = parts.length > 1 ? `${container}${target}`.replaceAll("/", "_") : "";
-      await copyTree(path, join(filling.directoryOf(name), subdirectory), method, filling);
+      await copyTree(path, join(filling.directoryOf(name), subdirectory), filling);
     }
     if (files.syncState) await deps.syncStates?.importState(name, files.syncState, filling);
   }
 }
 
-/** Also gives `to` the attributes of a directory `from`. */
-async function copyTree(from: string, to: string, method: string, { signal }: Abortable) {
+/** Links the files if it can, which takes no space. Also gives `to` the attributes of a directory `from`. */
+async function copyTree(from: string, to: string, { signal }: Abortable) {
   await mkdir(to, { recursive: true });
   // Directories would inherit, and keep, a setgid bit of the former root.
   await chmod(to, 0o700);
   const source = (await lstat(from)).isDirectory() ? `${from}/.` : from;
-  await runProgram(["cp", "--archive", "--preserve=xattr", method, source, to], { signal });
+  const copy = (method: string) =>
+    runProgram(["cp", "--archive", "--preserve=xattr", method, source, to], { signal });
+  if (!(await canLink(dirname(from), to))) return void (await copy("--reflink=auto"));
+  // A directory with a project quota refuses links from outside.
+  await copy("--link").catch(() => copy("--reflink=auto"));
 }

@@ -24,7 +24,7 @@ type Root = {
 /** The directories of some data. A host path may also be a file, or be missing. */
 export async function listRoots(
   deps: BackupDeps,
-  { volume, repository = "" }: RestoredData,
+  { volume, repository = "" }: Pick<RestoredData, "volume" | "repository">,
   options: Abortable,
 ): Promise<readonly Root[]> {
   if (volume.startsWith("/"))

@@ -1,0 +1,92 @@
+// Keeps the download of a backup from taking the disk space that running services need.
+
+import { existsSync } from "node:fs";
+import { rename, stat, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { type Abortable, codeOf } from "../../../lib/index.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
+import { formatBytes } from "../../../lib/units.ts";
+import { BackupError } from "../errors.ts";
+import type { BackupDeps } from "./backup-deps.ts";
+import { listRoots } from "./databases/restore-files.ts";
+
+type Download = {
+  readonly volume: string;
+  readonly repository: string;
+  readonly directory: string;
+  /** The apparent size of the backup's files. */
+  readonly bytes: number;
+  /** The present files stay until the restore has succeeded. */
+  readonly keepsFiles: boolean;
+};
+
+/** What stays free, as for the copy of a backup. A small disk keeps a tenth of its size. */
+const maxReserveBytes = 512 * 2 ** 20;
+const spaceCheckMs = 250;
+
+/**
+ * Checks for room beside the present data. Only that data shows how much of a backup's size is
+ * holes or hard links, so without it a refusal could be wrong.
+ */
+export async function requireRoom(deps: BackupDeps, download: Download, options: Abortable) {
+  const { volume, directory, bytes, keepsFiles } = download;
+  const paths = (await listRoots(deps, download, options))
+    .map(({ path }) => path)
+    .filter(existsSync);
+  const [root] = paths;
+  if (root === undefined) return;
+  // A host path is renamed into place, and a pool grows by itself.
+  const mayBeCopied = !volume.startsWith("/") && !deps.local.isPooled(volume);
+  const isCopied = mayBeCopied && !(await canLink(directory, root));
+  const allocated = await measure(paths, [], options);
+  const apparent = await measure(paths, ["--apparent-size", "--count-links"], options);
+  const needed = Math.max(0, bytes - Math.max(0, apparent - allocated));
+  const neededForCopy = isCopied ? Math.max(0, needed - (keepsFiles ? 0 : allocated)) : 0;
+  const isOneDisk = (await stat(directory)).dev === (await stat(root)).dev;
+  await requireSpace(deps, directory, needed + (isOneDisk ? neededForCopy : 0));
+  if (neededForCopy > 0) await requireSpace(deps, root, neededForCopy);
+}
+
+/** A signal that aborts when the disk of a download runs low. */
+export function watchRoom(deps: BackupDeps, directory: string, options: Abortable): AbortSignal {
+  const controller = new AbortController();
+  const watch = async () => {
+    for (;;) {
+      await deps.clock.sleep(spaceCheckMs, options);
+      await requireSpace(deps, directory, 0);
+    }
+  };
+  watch().catch((error: unknown) => controller.abort(error));
+  return controller.signal;
+}
+
+/** Hard links cross neither a mount, even of the same disk, nor a subvolume. */
+export async function canLink(from: string, to: string): Promise<boolean> {
+  if ((await stat(from)).dev !== (await stat(to)).dev) return false;
+  // The kernel compares the mounts before it looks for the file.
+  const absent = `.skein-${crypto.randomUUID()}`;
+  return await rename(join(from, absent), join(to, absent)).then(
+    () => true,
+    (error: unknown) => codeOf(error) !== "EXDEV",
+  );
+}
+
+async function requireSpace({ local }: BackupDeps, directory: string, bytes: number) {
+  const { bavail, blocks, bsize } = await statfs(directory);
+  const free = bavail * bsize;
+  const reserve = Math.min(maxReserveBytes, (blocks * bsize) / 10);
+  // Some network file systems report no size.
+  if (blocks === 0 || free >= bytes + reserve) return;
+  const amount = bytes > 0 ? formatBytes(bytes) : "more";
+  throw new BackupError(
+    "conflict",
+    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space.`,
+  );
+}
+
+/** Files may vanish meanwhile, which `du` reports as a failure. */
+async function measure(paths: readonly string[], flags: readonly string[], options: Abortable) {
+  const script = 'du --total --summarize --block-size=1 "$@" 2>/dev/null | tail -n 1';
+  const total = await runProgram(["sh", "-c", script, "du", ...flags, "--", ...paths], options);
+  return Number.parseInt(total, 10) || 0;
+}
