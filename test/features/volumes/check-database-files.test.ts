@@ -7,7 +7,7 @@ import t, { type Test } from "tap";
 import type { LocalImageInfo } from "../../../src/agent/runtime/image-store.ts";
 import type { Volume } from "../../../src/agent/runtime/index.ts";
 import { checkDatabaseFiles } from "../../../src/features/volumes/io/databases/check-database-files.ts";
-import { assert, Cell } from "../../../src/lib/index.ts";
+import { assert, Cell, type ServiceKey, serviceKey } from "../../../src/lib/index.ts";
 import {
   findPendingStart,
   findUnrecordedStart,
@@ -58,6 +58,8 @@ type Version = {
 class Node {
   readonly db: Workload;
   readonly #directory: string;
+  #orphans: readonly ServiceKey[] = [];
+  #name = "web";
   isBlind = false;
 
   constructor(t: Test, db: Workload) {
@@ -71,8 +73,10 @@ class Node {
     if (kind === "Compose") {
       const mount = { type: "volume", source: volume, target, volume: { subpath } };
       const service = { volumes: [mount], environment: pgdata && { PGDATA: pgdata } };
-      const specs = toServices({ image, volume, service, deploy: version.deploy ?? {} });
-      return cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
+      const written = toServices({ image, volume, service, deploy: version.deploy ?? {} });
+      const specs = written.map((spec) => ({ ...spec, name: this.#name }));
+      const remove = this.#orphans;
+      return cluster.submit({ kind: "put_services", specs, remove, nowMs: cluster.now });
     }
     const env = pgdata && [{ name: "PGDATA", value: pgdata }];
     const container = {
@@ -104,8 +108,10 @@ class Node {
 
   /** Checks the pending update of the running task, or else the start of a new one. */
   async check(): Promise<string> {
-    const { cluster, key } = this.db;
-    if (cluster.running(key).length === 0) cluster.run(1, undefined, 1);
+    const { cluster } = this.db;
+    const key = serviceKey("default", this.#name);
+    for (let step = 0; step < 20 && cluster.running(key).length === 0; step += 1)
+      cluster.run(1_000, undefined, 1_000);
     const [task] = cluster.running(key);
     assert(task, "the database has a task");
     const { state } = cluster;
@@ -120,6 +126,12 @@ class Node {
     };
     const problem = await checkDatabaseFiles(deps, start, new AbortController());
     return problem === undefined ? "passes" : `${problem.summary}. ${problem.remedy}`;
+  }
+
+  /** Gives the next version another name. */
+  rename({ removesOrphans }: { readonly removesOrphans: boolean }): void {
+    this.#name = "renamed";
+    this.#orphans = removesOrphans ? [this.db.key] : [];
   }
 
   async remove(): Promise<void> {
@@ -238,21 +250,57 @@ for (const [situation, before, files, next, verdict] of rows) {
   t.test(
     `checkDatabaseFiles ${verdict === passes ? "accepts" : "refuses"} ${situation}`,
     async (t) => {
-      for (const [kind, isRemoved] of [
-        ["Compose", false],
-        ["Compose", true],
-        ["StatefulSet", false],
+      for (const [kind, variant] of [
+        ["Compose", "running"],
+        ["Compose", "after down"],
+        ["Compose", "renamed"],
+        ["StatefulSet", "running"],
       ] as const) {
         await using api = await KubeHarness.start();
         const node = new Node(t, new Workload(kind, api));
         node.write(await node.run(before), files);
-        if (isRemoved) await node.remove();
+        if (variant === "after down") await node.remove();
+        if (variant === "renamed") node.rename({ removesOrphans: true });
         await node.submit(next);
-        t.match(await node.check(), verdict, `${kind}, ${isRemoved ? "after down" : "running"}`);
+        t.match(await node.check(), verdict, `${kind}, ${variant}`);
       }
     },
   );
 }
+
+t.test("a service that has left a volume does not shield its files from the check", async (t) => {
+  for (const removesOrphans of [true, false])
+    for (const [next, verdict] of [
+      [v("postgres:17"), /of version 16/],
+      [v("postgres:16", { pgdata: `${data}/pg` }), isEmpty],
+    ] as const) {
+      await using api = await KubeHarness.start();
+      const node = new Node(t, new Workload("Compose", api));
+      const volume = await node.run(v("postgres:16"));
+      await node.run(v("postgres:16", { volume: "other" }));
+      node.write(volume, at(".", 16));
+      node.rename({ removesOrphans });
+      await node.submit(next);
+      t.match(await node.check(), verdict);
+      node.db.run(30_000);
+      const [location] = api.cluster.state.storage?.get(volume)?.locations ?? [];
+      t.equal(location?.database?.service, "default/renamed", "a start takes over the record");
+    }
+});
+
+t.test("a second database on a volume is checked against its own directory", async (t) => {
+  for (const [next, verdict] of [
+    [v("postgres:17"), /of version 16/],
+    [v("postgres:17", { pgdata: `${data}/pg` }), passes],
+  ] as const) {
+    await using api = await KubeHarness.start();
+    const node = new Node(t, new Workload("Compose", api));
+    node.write(await node.run(v("postgres:16")), at(".", 16));
+    node.rename({ removesOrphans: false });
+    await node.submit(next);
+    t.match(await node.check(), verdict);
+  }
+});
 
 t.test("an init container may upgrade the files", async (t) => {
   await using api = await KubeHarness.start();
@@ -361,7 +409,8 @@ t.test("the command of a refusal moves the files to where they are accepted", as
     await node.submit(next);
     const refusal = await node.check();
     t.match(refusal, /its files are in .*volume default_data\. To move them, run `skein stop/);
-    execFileSync("sh", ["-c", /deploy again: (.*)/.exec(refusal)?.[1] ?? "false"]);
+    // An event has no line breaks, so only quotes show where the command ends.
+    execFileSync("sh", ["-c", /deploy again: `(.*?)`\./.exec(refusal)?.[1] ?? "false"]);
     t.match(await node.check(), passes);
   }
 });

@@ -1,5 +1,6 @@
 // Finds the storage that has a database's files, and records which image starts on it.
 
+import type { ServiceKey } from "../../../lib/index.ts";
 import { isDataDirectory, mayHoldData } from "../../spec/database.ts";
 import {
   findDatabaseContainer,
@@ -9,7 +10,7 @@ import {
 } from "../../spec/database-server.ts";
 import { isJobMode } from "../../spec/service-queries.ts";
 import type { ServiceSpec, TaskTemplate } from "../../spec/service-spec.ts";
-import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
+import { type ClusterState, type Service, templateOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { findLocation } from "../volumes/storage.ts";
@@ -88,13 +89,25 @@ export function listDatabaseLocations(state: ClusterState, { spec }: Service): L
     const mount = findDatabaseData(state, spec, spec.template, slot)?.mount;
     if (mount === undefined) continue;
     for (const location of listLocations(state, mount)) {
-      const user = location.database?.service;
-      // A service that was renamed takes over the record with its first start.
-      const isOwn = user === serviceKeyOf(spec) || (user && !state.services.has(user));
-      if (isOwn) located.set(location, mount.name);
+      const record = location.database;
+      if (record && !isKeptByOther(state, record, mount)) located.set(location, mount.name);
     }
   }
   return Array.from(located, ([location, name]) => ({ name, location }));
+}
+
+/**
+ * Whether the record of a mount's storage is that of another service, which goes on using it.
+ * Otherwise the mount's service takes over the record with its first start, as after a rename.
+ */
+export function isKeptByOther(
+  state: ClusterState,
+  { service }: DatabaseRecord,
+  mount: StorageMount,
+): boolean {
+  const spec = state.services.get(service)?.spec;
+  if (service === mount.service || spec === undefined || spec.awaitsRemoval) return false;
+  return serviceStorageMounts(state, spec).some(({ name }) => name === mount.name);
 }
 
 /** The location of a mount, or those on all nodes for a global service. */
@@ -126,7 +139,7 @@ export function recordDatabaseUse(
   const data = findTaskData(state, task);
   if (data?.mount.name !== name) return before;
   if (before?.service === task.service && isSameUse(before.use, data)) return before;
-  if (before?.use !== undefined && hasOtherUser(state, task, before)) return before;
+  if (before?.use !== undefined && hasOtherUser(state, task, name, before.service)) return before;
   const { image, target, directory } = data;
   const previous = before?.use;
   const history = previous === undefined ? [] : [...previous.earlierImages, previous.image];
@@ -143,12 +156,13 @@ export function recordDatabaseUse(
 }
 
 /** Two tasks that run on one volume would overwrite each other's record without end. */
-function hasOtherUser(state: ClusterState, task: Task, { service }: DatabaseRecord): boolean {
+function hasOtherUser(state: ClusterState, task: Task, name: string, service: ServiceKey): boolean {
   return tasksOf(state, service).some(
     (other) =>
       other.desired === "running" &&
       other.nodeId === task.nodeId &&
-      (service !== task.service || other.revision > task.revision),
+      (service !== task.service || other.revision > task.revision) &&
+      findTaskData(state, other)?.mount.name === name,
   );
 }
 

@@ -13,6 +13,7 @@ import {
   findDatabaseData,
   findServer,
   findTaskData,
+  isKeptByOther,
   isSameUse,
   recordDatabaseUse,
 } from "./database-data.ts";
@@ -56,7 +57,9 @@ export function findUnrecordedStart(state: ClusterState, id: TaskId): DatabaseSt
   const data = findTaskData(state, task);
   if (!spec || !server || !data || isImageForced(spec, data.image)) return undefined;
   const record = findLocation(state, data.mount, task.nodeId)?.database;
-  if (recordDatabaseUse(state, task, data.mount.name, record) === record) return undefined;
+  // The record of another service stays while that runs, and says nothing about this start.
+  const isOwn = record?.service === task.service;
+  if (isOwn && recordDatabaseUse(state, task, data.mount.name, record) === record) return undefined;
   return {
     task,
     revision: task.revision,
@@ -70,9 +73,7 @@ export function findUnrecordedStart(state: ClusterState, id: TaskId): DatabaseSt
 function findLastUse(state: ClusterState, task: Task, data: DatabaseData) {
   for (const mount of [data.mount, ...data.mounts]) {
     const record = findLocation(state, mount, task.nodeId)?.database;
-    // A service that was renamed takes over the record.
-    if (!record || (record.service !== task.service && state.services.has(record.service)))
-      continue;
+    if (!record || isKeptByOther(state, record, mount)) continue;
     // An image that chooses its own directory finds it in a restored backup too.
     const use = record.use ?? (data.directory === undefined ? record.replacedUse : undefined);
     if (use !== undefined) return { ...use, mount };

@@ -16,6 +16,7 @@ import {
 import { listVariants } from "../../../../model/spec/images/platform-images.ts";
 import { containersOf, withoutPin } from "../../../../model/spec/index.ts";
 import { findRestoreOfService } from "../../../../model/state/backups/restores.ts";
+import { isKeptByOther } from "../../../../model/state/databases/database-data.ts";
 import type { DatabaseStart } from "../../../../model/state/databases/database-start.ts";
 import { describeDowngrade } from "../../../../model/state/databases/format-restore.ts";
 import { findLocation, nodeName, statusOf } from "../../../../model/state/index.ts";
@@ -161,8 +162,8 @@ async function findOtherFiles(
 
 function mayHoldOtherDatabases({ state }: Deps, { task, data, previous }: Facts): boolean {
   if (data.mount.isShared) return previous === undefined;
-  const user = findLocation(state.get(), data.mount, task.nodeId)?.database?.service;
-  return user !== undefined && user !== task.service && state.get().services.has(user);
+  const record = findLocation(state.get(), data.mount, task.nodeId)?.database;
+  return record !== undefined && isKeptByOther(state.get(), record, data.mount);
 }
 
 /** A daemon that cannot read the engine's disk takes the files to be as the last image left them. */

@@ -32,7 +32,7 @@ export function describeMisplacedFiles(start: Start, files: DatabaseFiles): File
   const remedy =
     command === undefined
       ? "Keep the mount and the data directory as they were."
-      : `To move them, run \`skein stop ${key}\`, then ${command}`;
+      : `To move them, run \`skein stop ${key}\`, then ${command}.`;
   return { summary, remedy };
 }
 
@@ -48,7 +48,7 @@ function formatMove(from: Place, to: Place, node: string): string | undefined {
   if (source === undefined || target === undefined) return undefined;
   const areVolumes = !source.startsWith("/") && !target.startsWith("/");
   if (areVolumes && from.directory === to.directory)
-    return `this, and deploy again: skein volume export ${source} - --node ${node} | skein volume import ${target} - --node ${node}`;
+    return `this, and deploy again: \`skein volume export ${source} - --node ${node} | skein volume import ${target} - --node ${node}\``;
   if (!from.volume.root || !to.volume.root) return undefined;
   const present = join(from.volume.root, from.directory.slice(1));
   const future = join(to.volume.root, to.directory.slice(1));
@@ -62,5 +62,5 @@ function formatMove(from: Place, to: Place, node: string): string | undefined {
     `chown --reference=. ${quote(path)}`,
     `find . -mindepth 1 -maxdepth 1${except} -exec mv -t ${quote(path)} {} +`,
   ];
-  return `this as root on ${node}, and deploy again: ${steps.join(" && ")}`;
+  return `this as root on ${node}, and deploy again: \`${steps.join(" && ")}\``;
 }
