@@ -1,5 +1,6 @@
 // Warns of, or refuses, a deploy that would leave a service's existing data behind.
 
+import type { ServiceKey } from "../../lib/index.ts";
 import {
   isJobMode,
   keepsAnonymousVolumes,
@@ -92,19 +93,39 @@ export function findBlueGreenConflict(state: ClusterState, spec: ServiceSpec): F
  * Returns the refusal, if a new synced folder takes the place of one with data. Under Compose the
  * files would have moved with the local folder, but here they are in a volume named after its path.
  */
-export function findMovedFolder(state: ClusterState, spec: ServiceSpec): Finding | undefined {
-  const key = serviceKeyOf(spec);
-  const mounts = mountsIn(state, spec);
-  for (const mount of mounts) {
+export function findMovedFolder(
+  state: ClusterState,
+  spec: ServiceSpec,
+  { specs, removed }: Record<"specs" | "removed", readonly ServiceSpec[]>,
+): Finding | undefined {
+  const renamed = state.services.has(serviceKeyOf(spec))
+    ? []
+    : removed.filter((old) => mayBeRenamed(old, spec));
+  return (
+    findReplacedFolder(state, spec, serviceKeyOf(spec), [spec]) ??
+    // Another service may have succeeded the removed one, and kept its folder.
+    renamed.map((old) => findReplacedFolder(state, spec, serviceKeyOf(old), specs)).find(Boolean)
+  );
+}
+
+/** @param heirs the services that may go on using the folders that the service `key` has written to */
+function findReplacedFolder(
+  state: ClusterState,
+  spec: ServiceSpec,
+  key: ServiceKey,
+  heirs: readonly ServiceSpec[],
+): Finding | undefined {
+  const kept = heirs.flatMap((heir) => mountsIn(state, heir));
+  for (const mount of mountsIn(state, spec)) {
     const target = mount.spec?.target ?? "";
     if (mount.kind !== "synced" || dataOf(state, mount.name).length > 0) continue;
-    for (const name of listReplacedFolders(state, spec, mount)) {
+    for (const name of listReplacedFolders(state, key, mount)) {
       const [location] = dataOf(state, name).filter(({ users }) => users.includes(key));
-      if (location === undefined || mounts.some((each) => each.name === name)) continue;
+      if (location === undefined || kept.some((each) => each.name === name)) continue;
       const node = locationNodeName(state, location);
       const stop = state.services.has(key) ? `\`skein stop ${key}\`, then ` : "";
       const message = [
-        `${key} would start without its data: the files that it has written to ${target} are in volume ${name}, and ${describeMount(mount)} gets a new volume.`,
+        `${mount.service} would start without its data: the files that ${key === mount.service ? "it" : key} has written to ${target} are in volume ${name}, and ${describeMount(mount)} gets a new volume.`,
         `To move them, run ${stop}this, and deploy again: skein volume export ${name} - --node ${node} | skein volume import ${mount.name} - --node ${node}`,
         "To start without them, mount the old path at another target for one deploy.",
       ].join("\n  ");
@@ -117,19 +138,19 @@ export function findMovedFolder(state: ClusterState, spec: ServiceSpec): Finding
 /** The volumes of the synced folders that a service has at a mount's target, or had until `down`. */
 function listReplacedFolders(
   state: ClusterState,
-  spec: ServiceSpec,
+  key: ServiceKey,
   mount: StorageMount,
 ): readonly string[] {
   const target = mount.spec?.target ?? "";
-  const deployed = state.services.get(serviceKeyOf(spec))?.spec;
+  const deployed = state.services.get(key)?.spec;
   if (deployed !== undefined)
     return mountsIn(state, deployed)
-      .filter((each) => listFolderTargets([each]).includes(target))
+      .filter((each) => each.kind === "synced" && listFolderTargets([each]).includes(target))
       .map(({ name }) => name);
   // The change to this folder was accepted before the removal.
   if (storageOf(state).has(mount.name)) return [];
-  return [...storageOf(state)].flatMap(([name, { targets }]) =>
-    targets?.includes(target) ? name : [],
+  return [...storageOf(state)].flatMap(([name, { kind, targets }]) =>
+    kind === "synced" && targets?.includes(target) ? name : [],
   );
 }
 

@@ -142,13 +142,29 @@ export class StorageGuard {
       if (statusOf(observations.get(), task)?.phase !== "running") continue;
       await this.#recordRunning(task, options).catch(onError);
     }
+    const adopted = await this.#identifyAdoptedPaths(options);
     for (const [name, { locations }] of state.get().storage ?? []) {
+      // A folder that is about to be deployed at its new path has not disappeared.
+      const hasMoved = locations.some(({ identity }) => identity && adopted.has(identity));
       const isWatched =
-        mounted.has(name) || locations.some((each) => each.lost || each.replacement);
+        (mounted.has(name) && !hasMoved) || locations.some((each) => each.lost || each.replacement);
       if (isWatched) await this.#verify(name, options).catch(onError);
       await this.#identify(name, options).catch(onError);
     }
     if (failures.length > 0) throw failures[0];
+  }
+
+  /** The identities of the folders that a deploy uses in place here, and no task has claimed yet. */
+  async #identifyAdoptedPaths(options: Abortable): Promise<ReadonlySet<string>> {
+    const { self, state, store } = this.#options;
+    const identities = new Set<string>();
+    for (const [name, { kind, locations }] of state.get().storage ?? []) {
+      if (kind !== "path") continue;
+      if (!locations.some(({ nodeId, users }) => nodeId === self && users.length === 0)) continue;
+      const found = await store?.probe(name, options).catch(() => undefined);
+      if (found?.identity !== undefined) identities.add(found.identity);
+    }
+    return identities;
   }
 
   async #verify(name: string, options: Abortable): Promise<void> {

@@ -21,15 +21,20 @@ async function arrange(t: Test) {
     join(home, "shop"),
     Object.fromEntries(files.map((path) => [path, "x"])),
   );
+  let name = "app";
   return {
     cluster,
+    rename() {
+      name = "renamed";
+    },
     /** Returns the refusal. */
     async deploy(...volumes: readonly string[]) {
       const app = { image: "app:1", volumes };
-      const manifest = parseValid(JSON.stringify({ name: "shop", services: { app } }));
+      const manifest = parseValid(JSON.stringify({ name: "shop", services: { [name]: app } }));
       const mounts = planSyncMounts(manifest, { project, home }, { mounts: [], volumes: [] });
       const specs = manifest.services.map((spec) => withSyncMounts(spec, mounts));
-      const command = { kind: "put_services", specs, nowMs: cluster.now } as const;
+      const remove = name !== "app" && cluster.state.services.has(key) ? [key] : [];
+      const command = { kind: "put_services", specs, remove, nowMs: cluster.now } as const;
       api.sync();
       const options = { author: "admin", signal: api.deps.signal };
       const { refusal } = await api.deps.deployGate.preview([command], options);
@@ -72,6 +77,17 @@ for (const isDown of [false, true]) {
     },
   );
 }
+
+t.test("a moved folder is refused when its service is renamed too", async (t) => {
+  const { deploy, rename } = await arrange(t);
+  await deploy("./old:/data");
+  rename();
+  t.match(
+    await deploy("./new:/data"),
+    /shop\/renamed would start without its data: the files that shop\/app has.*`skein stop shop\/app`/s,
+  );
+  t.equal(await deploy("./new:/data", "./old:/old"), undefined);
+});
 
 t.test("a service that keeps the old folder elsewhere may start without its data", async (t) => {
   const { deploy, down } = await arrange(t);

@@ -54,6 +54,38 @@ for (const storage of [
   );
 }
 
+t.test("a folder that a deploy adopts at its new path has not disappeared", async (t) => {
+  const world = new FakeCluster(["a"]);
+  const mounts = [{ kind: "bind", source: "/srv/old", target: "/a", readOnly: false } as const];
+  world.put({ mode: { kind: "replicated", replicas: 1 }, template: template({ mounts }) });
+  const disk = new Map<string, StorageState>([["/srv/old", { identity: "1" }]]);
+  const guard = new StorageGuard({
+    self,
+    state: { get: () => world.state, subscribe: () => () => undefined },
+    observations: new Cell(noObservations),
+    store: { ...memoryVolumes().store, probe: async (name) => disk.get(name) },
+    submit: async (command) => {
+      world.submit(command);
+      return { kind: "accepted", index: world.state.index };
+    },
+  });
+  const findLoss = async () => {
+    await guard.reconcile(new AbortController());
+    return world.state.storage?.get("/srv/old")?.locations[0]?.lost;
+  };
+  world.submit({ kind: "adopt_storage", name: "/srv/old", nodeId: self, isSingle: true });
+  world.run(5_000);
+  const [{ id: taskId } = task()] = world.running();
+  const claims = [{ name: "/srv/old", hasData: true, identity: "1" }];
+  world.submit({ kind: "claim_storage", taskId, claims });
+  disk.clear();
+  disk.set("/srv/new", { identity: "1" });
+  world.submit({ kind: "adopt_storage", name: "/srv/new", nodeId: self, isSingle: true });
+  t.equal(await findLoss(), undefined);
+  disk.set("/srv/new", { identity: "2" });
+  t.equal(await findLoss(), "missing", "another folder does not stand for it");
+});
+
 t.test("a node does not take another replica's new volume for its former data", async (t) => {
   const { world, reconcile, losses } = setUp();
   const locations = [

@@ -1,6 +1,7 @@
 // The one list of checks for a user's change, whichever client or kind of workload it comes from.
 
 import type { Abortable } from "../../../lib/index.ts";
+import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
@@ -86,22 +87,27 @@ function formatLine({ message, details = [] }: Finding): string {
   return [message, ...details].join(" ");
 }
 
-function reviewAbandonedData({ before, specs }: ProposedChange): readonly Finding[] {
+function listRemoved({ before, commands }: ProposedChange): readonly ServiceSpec[] {
+  return commands
+    .flatMap((command) => (command.kind === "put_services" && command.remove) || [])
+    .flatMap((key) => before.services.get(key)?.spec ?? []);
+}
+
+function reviewAbandonedData(change: ProposedChange): readonly Finding[] {
+  const { before, specs } = change;
+  const deploy = { specs, removed: listRemoved(change) };
   return specs
-    .map((spec) => findBlueGreenConflict(before, spec) ?? findMovedFolder(before, spec))
+    .map((spec) => findBlueGreenConflict(before, spec) ?? findMovedFolder(before, spec, deploy))
     .filter((finding) => finding !== undefined);
 }
 
 function reviewStorage(change: ProposedChange): readonly Finding[] {
   const { before, commands, after, observations, specs, within } = change;
   const puts = commands.filter((command) => command.kind === "put_services");
-  const removed = puts
-    .flatMap(({ remove = [] }) => remove)
-    .flatMap((key) => before.services.get(key)?.spec ?? []);
   const isWholeProject = puts.some(({ onlyNew }) => !onlyNew);
   // The new specs are compared with the old services and data, but mount the claims that they bring.
   const state = { ...before, ...(after.objects && { objects: after.objects }) };
-  const options = { removed, within, isPartial: !isWholeProject };
+  const options = { removed: listRemoved(change), within, isPartial: !isWholeProject };
   return toWarnings(collectStorageNotices({ state, observations }, specs, options));
 }
 

@@ -153,8 +153,11 @@ export function applyClaim(
     before === undefined
       ? [...record.locations, location]
       : record.locations.map((each) => (each === before ? location : each));
-  const mounts =
-    mount.kind === "synced" ? storageOfTask(state, task).filter((each) => each.name === name) : [];
+  const isLocalFolder =
+    mount.kind === "synced" || storageOf(state).get(name)?.aliases !== undefined;
+  const mounts = isLocalFolder
+    ? storageOfTask(state, task).filter((each) => each.name === name)
+    : [];
   const targets = [...new Set([...(record.targets ?? []), ...listFolderTargets(mounts)])];
   return {
     ...record,

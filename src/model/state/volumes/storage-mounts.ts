@@ -193,10 +193,10 @@ export function isLocalVolume({ kind, slot, isShared }: StorageMount): boolean {
   return (kind === "volume" || kind === "synced") && slot !== perNodeSlot && !isShared;
 }
 
-/** Where synced data is written. A configuration file stays one, even if its program rewrites it. */
+/** Where a local folder is written. A configuration file stays one, even if its program rewrites it. */
 export function listFolderTargets(mounts: readonly StorageMount[]): readonly string[] {
   return mounts
-    .filter(({ kind, isWritten }) => kind === "synced" && isWritten)
+    .filter(({ kind, isWritten }) => (kind === "synced" || kind === "path") && isWritten)
     .filter(({ isRoaming, spec }) => !(isRoaming && spec?.delivery?.isFile))
     .flatMap(({ spec }) => spec?.target ?? []);
 }

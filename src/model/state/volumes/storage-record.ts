@@ -32,7 +32,7 @@ export type StorageRecord = {
   readonly isFromCompose?: true;
   /** For a host path, the relative mount sources that map to it, such as `./data`. */
   readonly aliases?: readonly { readonly namespace: string; readonly path: string }[];
-  /** For a synced folder, where its writers have mounted it. They may be removed by now. */
+  /** For a folder that is synced or used in place, where its writers have mounted it. They may be removed by now. */
   readonly targets?: readonly string[];
   /** The copies, snapshots and backups that were last declared. */
   readonly protection?: Protection;
