@@ -3,9 +3,13 @@ import { type ChangeLine, pairChangeLines } from "../../model/reasons/field-chan
 import { asUserText } from "../session/qualify-commands.ts";
 import { shortImage } from "./table.ts";
 
-/** Formats the effect of a change, one line per service. */
-export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean): string {
-  if (!changes.some(startsOrChanges)) return "no changes\n";
+/** Formats the effect of a change, one line per service. `hasMore`: the command did something else too. */
+export function describeChanges(
+  { changes }: AppliedChanges,
+  isDryRun: boolean,
+  { hasMore = false } = {},
+): string {
+  if (!changes.some(startsOrChanges)) return hasMore ? "no other changes\n" : "no changes\n";
   const marks = { create: "+", update: "~", none: "=" };
   const lines = changes.map(({ action, namespace, name, details, fields, source }) => {
     const back = source === undefined ? "" : ` (back to revision ${source})`;

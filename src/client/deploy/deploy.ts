@@ -11,6 +11,7 @@ import {
   type Manifest,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
+import { unmountedSecretsOf } from "../../model/spec/storage/stored-value-mounts.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
 import { findOrphans } from "./orphans.ts";
@@ -35,6 +36,8 @@ export type DeployOptions = PrepareOptions & {
 type DeployResult = {
   readonly applied: RouteResponse<"applyServices">;
   readonly removed: readonly { readonly namespace: string; readonly name: string }[];
+  /** It may have replaced the secret of a certificate or backup, which changes no service. */
+  readonly replacesSecrets: boolean;
   /** When builds and uploads were done. Earlier events do not belong to this rollout. */
   readonly preparedAtMs: number;
 };
@@ -91,7 +94,8 @@ export async function deploy(
   const applied = await (takeover ? takeover(apply) : apply());
   const verb = isDryRun ? "would remove" : "removing";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
-  return { applied, removed, preparedAtMs };
+  const replacesSecrets = values.hasChanges && services.flatMap(unmountedSecretsOf).length > 0;
+  return { applied, removed, replacesSecrets, preparedAtMs };
 }
 
 /** Returns a function that repeats a request for as long as it would stop a running migration. */

@@ -519,6 +519,29 @@ t.test("a renamed service gets the port, host name and quota of its orphan", asy
   }
 });
 
+t.test("up says no changes only if it has removed nothing", async (t) => {
+  const { client, state } = await startApi(t);
+  state.set({ ...state.get(), rules: maxClusterVersion });
+  const workingDirectory = t.testdir();
+  const deploy = async (services: object) => {
+    writeFileSync(
+      join(workingDirectory, "compose.yaml"),
+      JSON.stringify({ name: "shop", services }),
+    );
+    const lines: string[] = [];
+    const session = quietSession(client, {
+      workingDirectory,
+      print: (text) => void lines.push(text),
+    });
+    await up(session, { wait: false, removeOrphans: true, registryAuth: false });
+    return lines.join("");
+  };
+  const web = { image: "web:1" };
+  await deploy({ web, old: web });
+  t.equal(await deploy({ web, old: web }), "no changes\n");
+  t.equal(await deploy({ web }), "no other changes\n");
+});
+
 t.test("a rename is one log entry", async (t) => {
   const { state, rename, keys } = await shopToRename(t);
   const { index } = state.get();

@@ -137,7 +137,7 @@ async function startTeam(t: Test) {
   const refuseServices = () => {
     refuses = true;
   };
-  return { state, submit, setPassword, up, readDeployed, refuseServices };
+  return { client, state, submit, setPassword, up, readDeployed, refuseServices };
 }
 
 const names = Object.keys(hosts) as Host[];
@@ -251,4 +251,24 @@ t.test("a deploy that the cluster refuses stores no version of its secret", asyn
   refuseServices();
   await t.rejects(up("laptop", { build: true }), /refused/);
   t.equal(state.get(), before);
+});
+
+t.test("a deploy reports that it has replaced the secret of a certificate", async (t) => {
+  const { client } = await startTeam(t);
+  const route = { host: "shop.test", port: 80, certificate: "pem", key: "pem" };
+  const text = JSON.stringify({
+    name: "shop",
+    services: { web: { image: "web:1", "x-ingress": [route] } },
+    secrets: { pem: { file: "db.txt" } },
+  });
+  const files = { files: [{ name: "c.yaml", text }], environment: {} };
+  const parsed = parseManifest(files);
+  assert(parsed.kind === "valid", "the file is valid");
+  const up = (host: Host) => {
+    const session = quietSession(client, { workingDirectory: join(root, host) });
+    return deploy(session, parsed.manifest, { files, isDryRun: false, registryAuth: false });
+  };
+  await up("desktop");
+  t.has(await up("desktop"), { replacesSecrets: false });
+  t.has(await up("ci"), { replacesSecrets: true });
 });

@@ -82,7 +82,7 @@ export async function up(
       namespace,
       chosen,
     );
-  const { applied, removed, preparedAtMs } = await deploy(session, manifest, {
+  const { applied, removed, replacesSecrets, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
     registryAuth: options.registryAuth,
@@ -116,7 +116,8 @@ export async function up(
     rememberDeployment(session, { files, manifest, clusterId });
   }
   const isJson = session.output === "json";
-  if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
+  const hasMore = removed.length > 0 || replacesSecrets;
+  if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false, { hasMore }));
   if (removed.length > 0 && !options.removeOrphans)
     session.note("notice: orphans are removed because COMPOSE_REMOVE_ORPHANS is true\n");
   if (!removeOrphans) warnOfOrphans(session, files, applied.others);
