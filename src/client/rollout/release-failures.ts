@@ -19,11 +19,11 @@ export async function describeReleaseCause(
   const run = job?.runs.findLast(({ state }) => state === "failed");
   if (run !== undefined) return [await describeFailedRun(context, service, run)];
   const halt = rollout === "paused" ? "was paused" : "was rolled back";
-  const what =
+  const what = (cause: string) =>
     member.previous === undefined || rollout === "normal"
       ? `The tasks of ${name} fail to start or keep exiting`
-      : `The update of ${name} ${halt}: new tasks failed`;
-  const summary = `${what}. See: skein events ${namespace}/${name}`;
+      : `The update of ${name} ${halt}: ${cause}`;
+  const summary = (cause: string) => `${what(cause)}. See: skein events ${namespace}/${name}`;
   const since = new Date(Date.parse(createdAt) - clockSkewMs);
   const filter = { since, revisionOf: () => member.revision };
   return [await describeFailedTasks(context, service, summary, filter)];

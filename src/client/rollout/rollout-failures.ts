@@ -28,6 +28,9 @@ export type FailureFilter = {
   readonly revisionOf: (service: ServiceView) => number | undefined;
 };
 
+/** Words the first line of a failure. `cause` is a clause, such as "new tasks failed". */
+type Summary = (cause: string) => string;
+
 /** Explains a verdict that ends the wait for a service with an error. Undefined for the others. */
 export async function explainRolloutFailure(
   context: RolloutContext,
@@ -37,22 +40,22 @@ export async function explainRolloutFailure(
 ): Promise<ServiceError | undefined> {
   const { namespace, name, updated, desired } = service;
   const key = `${namespace}/${name}`;
-  const withEvents = async (summary: string) => {
+  const withEvents = async (summary: Summary) => {
     const mayHaveOutput = verdict.reason !== "Paused";
     const text = await describeFailedTasks(context, service, summary, filter, { mayHaveOutput });
     return new ServiceError(name, "failed", text);
   };
   const haltedError = (how: string) =>
-    withEvents(`The update of ${name} ${how}. See: skein events ${key}`);
+    withEvents((cause) => `The update of ${name} ${how}: ${cause}. See: skein events ${key}`);
   switch (verdict.reason) {
     case "Complete":
     case "CanaryReady":
     case "InProgress":
       return undefined;
     case "RolledBack":
-      return await haltedError("was rolled back: new tasks failed");
+      return await haltedError("was rolled back");
     case "UpdateFailed":
-      return await haltedError("was paused: new tasks failed");
+      return await haltedError("was paused");
     case "Paused":
       if (service.spec.batch)
         return new ServiceError(
@@ -60,10 +63,14 @@ export async function explainRolloutFailure(
           "failed",
           `${name} is suspended. Change suspend or parallelism in its manifest.`,
         );
-      return await haltedError(`was paused manually; to continue: skein rollout resume ${key}`);
+      return await withEvents(
+        () =>
+          `The update of ${name} was paused manually; to continue: skein rollout resume ${key}. See: skein events ${key}`,
+      );
     case "BackingOff":
       return await withEvents(
-        `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}`,
+        () =>
+          `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}`,
       );
     case "JobFailed":
       return new ServiceError(
@@ -90,7 +97,7 @@ export async function explainRolloutFailure(
 export async function describeFailedTasks(
   context: RolloutContext,
   service: ServiceView,
-  summary: string,
+  summary: Summary,
   filter: FailureFilter,
   { mayHaveOutput } = { mayHaveOutput: true },
 ): Promise<string> {
@@ -106,7 +113,15 @@ export async function describeFailedTasks(
     mayHaveOutput && !hasNeverStarted
       ? `; for their output: skein logs ${namespace}/${name} --since 1h`
       : "";
-  return [summary + logs, ...causes].join("\n  ");
+  // A start that has not failed in any container was refused by the check of a database's files.
+  const isRefused =
+    hasNeverStarted &&
+    failures.some(({ reason }) => reason === "StartFailed") &&
+    failures.every(({ failure }) => failure === undefined);
+  const cause = isRefused
+    ? "the check of its files refused the new version, so the old container keeps running"
+    : "new tasks failed";
+  return [summary(cause) + logs, ...causes].join("\n  ");
 }
 
 /** The error for a service that depends on a failed job, which reports its own cause. */

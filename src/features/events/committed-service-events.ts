@@ -203,9 +203,10 @@ function findLatestFailure(
   key: ServiceKey,
   revision: number,
 ): { readonly why: string; readonly failure?: TaskFailure } {
+  const tasks = tasksOf(state, key).filter((task) => task.revision === revision);
+  if (tasks.length === 0) return { why: "no new task was started." };
   const reasons = new Map<string, Task>();
-  for (const task of inCreationOrder(state, tasksOf(state, key))) {
-    if (task.revision !== revision) continue;
+  for (const task of inCreationOrder(state, tasks)) {
     const { stopReason = "" } = task;
     if (stopReason !== "") reasons.set(stopReason, task);
   }

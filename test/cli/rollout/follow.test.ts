@@ -145,6 +145,20 @@ t.test("rollout status waits for an update that another command began", async (t
   });
 });
 
+t.test("a refusal of a database's files is not reported as failed tasks", async (t) => {
+  const begun = service({ running: 1, updated: 0 });
+  const back = service({ running: 1, updated: 1, rollout: "rolled_back", revision: 3 });
+  const run = (events: EventsView["events"]) => {
+    const responses = { "/v1/services": [[begun], [begun]], [views]: [[begun], [back], [back]] };
+    const session = sessionWith({ ...responses, "/v1/events": [{ ...failures, events }] });
+    return awaitRollout(session, ["web"]);
+  };
+  await t.rejects(run([failure("task/shop/web.1", "The files are of version 16.")]), {
+    message: /rolled back: the check of its files refused .*\n {2}The files are of version 16\.$/,
+  });
+  await t.rejects(run(failures.events), { message: /rolled back: new tasks failed/ });
+});
+
 t.test("rollout status accepts kubectl's names, and also waits for dependencies", async (t) => {
   const dependsOn = [
     { service: "db", condition: "healthy" as const, isRequired: true, restart: false },

@@ -357,3 +357,12 @@ t.test("an entry that changes nothing produces no event", async (t) => {
   t.strictSame(eventLines([put({}), put({})], clusterOf("n1")).length, 1);
   t.ok(Object.keys(eventReasons).every((reason) => /^[A-Z][A-Za-z]+$/.test(reason)));
 });
+
+t.test("a revision that fails before it has a task does not blame its tasks", async (t) => {
+  const lines = eventLines([
+    put({}),
+    put({ template: template({ image: "web:2" }) }),
+    updateTasks({ rollouts: [{ service: web, state: "paused" }] }),
+  ]);
+  t.match(lines.at(-1), "Revision 2 goes no further: no new task was started.");
+});
