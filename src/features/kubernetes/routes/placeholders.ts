@@ -76,15 +76,17 @@ export async function closePaths(
   ];
   const record: RouteRecord = { type: "route", rules, ...(held.length > 0 && { heldBackends }) };
   await store({ name, cause, document: toIngress(rules), record }, context);
-  if (rules.length === 0)
+  if (matches.length === 0)
     return context.findings.warn(
       "",
       `published ports that lead to its backends stay closed to the public until the ${describeObject(origin)} exists`,
     );
-  const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
+  // The earlier paths may have a route again, which takes precedence.
+  const closed = [...new Set(matches.map(hostRouteName))];
+  const listed = closed.slice(0, maxListedPaths).join(", ");
   context.findings.warn(
     "",
-    `requests for ${listed}${rules.length > maxListedPaths ? " and more" : ""} get 503 until they have their own route, so that no broader route can serve them to everyone. To end that, delete the ${describeObject(name)}`,
+    `requests for ${listed}${closed.length > maxListedPaths ? " and more" : ""} get 503 until they have their own route, so that no broader route can serve them to everyone. To end that, delete the ${describeObject(name)}`,
   );
 }
 

@@ -137,6 +137,18 @@ t.test("a removed restricted path is closed while an open route leads to its pod
   t.same(await listNames(kube), ["admin", "web"], "moving both to another host leaves nothing");
 });
 
+t.test("a restricted path that moves back is not said to be closed", async (t) => {
+  const { kube, expect } = await startRoutes(t);
+  await kube.apply(
+    site,
+    admin(office),
+    admin(office, { rules: [rule("shop.test", "/other", "a")] }),
+  );
+  const { warnings } = await kube.tryApply(admin(office));
+  t.match(warnings, "requests for shop.test/other get 503");
+  await expect({ "shop.test/admin": "403", "shop.test/other": "503" });
+});
+
 t.test("an Ingress keeps its last restriction until opening is confirmed", async (t) => {
   const { kube, expect } = await startRoutes(t);
   const basic = { [`${nginx}/auth-type`]: "basic", [`${nginx}/auth-secret`]: "users" };
