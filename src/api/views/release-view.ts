@@ -15,6 +15,7 @@ import { wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
 import type { ReleaseView } from "../contract/workloads/releases.ts";
 import { toActorView } from "./actor-view.ts";
 import { findMemberSpecs } from "./history-view.ts";
+import { splitMembers } from "./release-members.ts";
 
 /** Bounds the comparisons for a release of many services. */
 const maxComparedMembers = 100;
@@ -34,14 +35,9 @@ export function releaseViews(state: ClusterState, namespace: string): ReleaseVie
 
 function releaseView(state: ClusterState, namespace: string, release: Release) {
   const { number, index, atMs, endedAtMs, cause, source, promotedFrom, by, commit } = release;
-  const { outcome, failedService, formerMembers = [], removed = [] } = release;
-  const { orphans = [], members = [] } = Object.groupBy(release.members, ({ settings }) =>
-    settings?.awaitsRemoval ? "orphans" : "members",
-  );
-  const { gone = [], former = [] } = Object.groupBy(formerMembers, ({ isRemoved }) =>
-    isRemoved ? "gone" : "former",
-  );
-  const services = members.map((member, position) =>
+  const { outcome, failedService } = release;
+  const { changed, former, orphans, removed } = splitMembers(release);
+  const services = changed.map((member, position) =>
     memberView(state, namespace, member, position < maxComparedMembers),
   );
   return {
@@ -64,7 +60,7 @@ function releaseView(state: ClusterState, namespace: string, release: Release) {
         each.exception ? memberView(state, namespace, each, false) : [],
       ),
     ],
-    removed: [...removed, ...[...orphans, ...gone].map(({ name }) => name)],
+    removed,
   };
 }
 

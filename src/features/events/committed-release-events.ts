@@ -1,5 +1,6 @@
 // Derives the events for the beginning and the end of a release from a committed entry.
 
+import { splitMembers } from "../../api/views/release-members.ts";
 import { shortCommit } from "../../lib/git-names.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
 import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
@@ -27,14 +28,8 @@ export function releaseEvents({ before, after }: StateTransition): readonly Even
 }
 
 function describeStart(release: Release): Text {
-  const { number, cause, source, promotedFrom, commit, formerMembers = [] } = release;
-  const { orphans = [], members = [] } = Object.groupBy(release.members, ({ settings }) =>
-    settings?.awaitsRemoval ? "orphans" : "members",
-  );
-  const removed = [
-    ...(release.removed ?? []),
-    ...[...orphans, ...formerMembers].map(({ name }) => name),
-  ];
+  const { number, cause, source, promotedFrom, commit } = release;
+  const { changed, removed } = splitMembers(release);
   const origins = [
     commit && `commit ${shortCommit(commit)}`,
     source && `back to release ${source}`,
@@ -44,7 +39,7 @@ function describeStart(release: Release): Text {
   ].filter(Boolean);
   const origin = origins.length === 0 ? "" : ` (${origins.join(", ")})`;
   const actions = [
-    members.length > 0 && `changes ${listNames(members)}`,
+    changed.length > 0 && `changes ${listNames(changed)}`,
     removed.length > 0 && `removes ${removed.join(", ")}`,
   ].filter(Boolean);
   return {

@@ -70,7 +70,9 @@ export { findServiceAlerts, mergeFindings } from "./related-alerts.ts";
 export {
   describeRelease,
   describeReleaseCause,
+  describeRemoval,
   isReleaseOffered,
+  listChangedMembers,
   listSuspectMembers,
   summarizeMember,
 } from "./releases.ts";

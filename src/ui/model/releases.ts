@@ -54,3 +54,14 @@ export function summarizeMember({ previous, revision, isStopped }: Member): stri
   if (previous === revision) return isStopped ? "stopped" : "changed";
   return previous === undefined ? "new" : `revision ${previous} → ${revision}`;
 }
+
+/** `services` also has the orphans that could not return, which `removed` names already. */
+export function listChangedMembers({ services, removed }: ReleaseView): readonly Member[] {
+  return services.filter(({ name }) => !removed.includes(name));
+}
+
+/** What became of the services in `removed`. */
+export function describeRemoval({ outcome }: ReleaseView): string {
+  if (outcome === "succeeded") return "removed";
+  return outcome === "active" ? "to be removed" : "was to be removed";
+}

@@ -101,10 +101,17 @@ async function start(t: Test) {
   return {
     cluster,
     audited,
-    deploy(namespace: string, services: string, ms = settleMs) {
+    deploy(namespace: string, services: string, ms = settleMs, orphans: readonly string[] = []) {
       const { services: specs } = parseValid(`name: ${namespace}\nservices: {${services}}`);
       const release = { commit: "0123456789abcdef" };
-      cluster.submit({ kind: "put_services", specs, release, nowMs: cluster.now });
+      const remove = orphans.map((name) => serviceKey(namespace, name));
+      cluster.submit({
+        kind: "put_services",
+        specs,
+        release,
+        ...(remove.length > 0 && { remove }),
+        nowMs: cluster.now,
+      });
       cluster.run(ms);
     },
     rollBackAlone(name: string) {
@@ -345,4 +352,49 @@ t.test("a rollback asks before it opens a port, or restores a restricted route",
     for (const keys of [first, second]) deploy("shop", image("web", 1, keys));
     await t.rejects(rollBack(), { code: "usage", message });
   }
+});
+
+t.test("a confirmed rollback that opens a route warns, and asks for nothing more", async (t) => {
+  const routed = (tag: number, more = "") =>
+    image("web", tag, `x-ingress: [{host: shop.test, port: 80, ${more}}]`);
+  const { deploy, rollBack } = await start(t);
+  deploy("shop", routed(1));
+  deploy("shop", routed(2, "allow: [192.0.2.0/24]"));
+  const output = await rollBack({ yes: true, dryRun: true });
+  t.match(output, /warning: shop.test\/ is no longer restricted/);
+  t.notMatch(output, "Keep the restriction");
+});
+
+t.test("history says of every service what the release did to it", async (t) => {
+  const { deploy, history, rollBack } = await start(t);
+  deploy("shop", pair(1));
+  deploy("shop", image("web", "bad"), settleMs, ["worker"]);
+  deploy("shop", image("web", 1), settleMs, ["worker"]);
+  await rollBack({ to: "1" });
+  deploy("shop", image("web", "bad"), 0, ["worker"]);
+  deploy("shop", pair(1));
+  const output = await history();
+  t.match(output, /^2 .* web \(image\), worker \(was to be removed\) +rolled back: web failed$/m);
+  t.match(output, /^3 .* worker \(removed\) +succeeded$/m);
+  t.match(output, /^4 .* back to 1: worker \(restored\) +succeeded$/m);
+  t.match(output, /^6 .* web \(redeployed\), worker \(redeployed\) +succeeded$/m);
+});
+
+t.test("history explains why a release lists no change of the service that failed", async (t) => {
+  const { cluster, deploy, history } = await start(t);
+  deploy("shop", pair(1));
+  deploy("shop", pair("bad", 2));
+  const services = [serviceKey("shop", "web")];
+  cluster.submit({ kind: "remove_services", services });
+  t.match(await history(), "rolled back: web failed, web was removed later with its history\n");
+});
+
+t.test("rollback of a service whose routes alone changed names the project's", async (t) => {
+  const { deploy, run } = await start(t);
+  const alone = () => run((session) => rollBackService(session, "shop/web", { detach: true }));
+  const routed = (host: string) => image("web", 1, `x-ingress: ["${host}:80"]`);
+  deploy("shop", routed("a.test"));
+  await t.rejects(alone(), { code: "not_found", message: /no earlier revision/ });
+  deploy("shop", routed("b.test"));
+  await t.rejects(alone(), { code: "not_found", message: /: skein rollback --to 1 -n shop$/ });
 });

@@ -209,3 +209,8 @@ t.test("the spec diff shortens image digests unless that hides the difference", 
   ]);
   t.match(formatSpecDiff(specWithDigest("1"), specWithDigest("2"))[0], /a1 -> .*a2$/);
 });
+
+t.test("a service that no longer awaits its removal has that cancelled", async (t) => {
+  const changes = formatSpecDiff(serviceSpec({ awaitsRemoval: true }), serviceSpec());
+  t.strictSame(changes, ["removal pending -> cancelled"]);
+});

@@ -1,5 +1,5 @@
 import type { RevisionView, ServiceView } from "../../../api/contract/index.ts";
-import { hasReason } from "../../../api/contract/problem.ts";
+import { ApiError, hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { awaitedJobsOf } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
@@ -50,7 +50,9 @@ export async function rollBack(
       body: { ...body, ...confirmation },
       signal,
     }),
-  ).catch((error: unknown) => {
+  ).catch(async (error: unknown) => {
+    if (to === undefined && error instanceof ApiError && error.code === "not_found")
+      await assertNoSettingsChange(session, params);
     if (!hasReason(error, "revision_current")) throw error;
     session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
   });
@@ -61,6 +63,23 @@ export async function rollBack(
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
   await warnOfStorage(session, service, applied.notices);
+}
+
+/** A change of routes, ports or replicas makes no revision, so only the project can go back. */
+async function assertNoSettingsChange(
+  { client, signal }: Session,
+  { namespace, name }: Pick<ServiceView, "namespace" | "name">,
+): Promise<void> {
+  const releases = await client.call("listReleases", { params: { namespace }, signal });
+  const last = releases.find(({ services }) => services.some((each) => each.name === name));
+  const member = last?.services.find((each) => each.name === name);
+  if (!last || !member?.fields?.length || member.previous !== member.revision) return;
+  const target = releases.find((each) => each.number < last.number && each.isRestorable);
+  if (target === undefined || target.isCurrent) return;
+  throw new CliError(
+    "not_found",
+    `Release ${last.number} changed only settings of ${namespace}/${name}, such as routes or replicas, which have no revision. To undo that, roll back the whole project: skein rollback --to ${target.number} -n ${namespace}`,
+  );
 }
 
 /** A script runs `up || rollback`, which must not go back two versions. */

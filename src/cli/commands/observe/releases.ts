@@ -4,6 +4,7 @@ import type { ReleaseView } from "../../../api/contract/index.ts";
 import { formatActor } from "../../../lib/format-actor.ts";
 import { describeReleaseOutcome } from "../../../lib/release-outcome.ts";
 import { formatList } from "../../../ui/model/formats.ts";
+import { describeRemoval, listChangedMembers } from "../../../ui/model/releases.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
 import { listProjectServices } from "../../project/project-services.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -51,13 +52,14 @@ function formatAuthor({ by }: ReleaseView): string {
   return by.source ? `source ${by.source.name}` : formatActor(by);
 }
 
-function formatChange({ cause, source, promotedFrom, services, removed }: ReleaseView): string {
+function formatChange(release: ReleaseView): string {
+  const { cause, source, promotedFrom, removed } = release;
   if (cause === "earlier") return "what ran before the first release";
-  const changes = services
+  const changes = listChangedMembers(release)
     .filter(({ exception }) => cause !== "rollback" || exception !== "database")
     .map((member) => formatMember(member, cause));
   const list = formatList(
-    [...changes, ...removed.map((name) => `${name} (removed)`)],
+    [...changes, ...removed.map((name) => `${name} (${describeRemoval(release)})`)],
     maxListedServices,
   );
   const prefixes = {
@@ -72,11 +74,12 @@ function formatChange({ cause, source, promotedFrom, services, removed }: Releas
 }
 
 function formatMember(
-  { name, previous, isStopped, fields = [] }: ReleaseView["services"][number],
+  { name, previous, isStopped, fields }: ReleaseView["services"][number],
   cause: ReleaseView["cause"],
 ): string {
   if (cause === "rollback" && isStopped) return `${name} (stopped)`;
-  if (previous === undefined) return cause === "rollback" ? name : `${name} (new)`;
+  if (previous === undefined) return `${name} (${cause === "rollback" ? "restored" : "new"})`;
+  if (fields === undefined) return `${name} (changed)`;
   const changed = fields.map(({ field }) => field);
-  return changed.length === 0 ? name : `${name} (${formatList(changed, maxListedFields)})`;
+  return `${name} (${formatList(changed, maxListedFields) || "redeployed"})`;
 }

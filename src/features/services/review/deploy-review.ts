@@ -4,7 +4,6 @@ import type { Abortable } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
-import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
 import { findBlueGreenConflict, findMovedFolder } from "../abandoned-data.ts";
 import { foreignOwnerNotices } from "../foreign-owners.ts";
@@ -12,7 +11,12 @@ import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
 import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
 import { type Finding, toWarnings } from "./finding.ts";
-import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
+import {
+  isRollback,
+  listClientSpecs,
+  type ProposedChange,
+  proposeChange,
+} from "./proposed-change.ts";
 import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
 import { reviewStopFirst } from "./review-stop-first.ts";
@@ -74,7 +78,7 @@ function mayBeRefused(command: Command): boolean {
   // A route class must take effect for all its other routes.
   if (kind === "put_automation") return false;
   // A rollback is the way out of an outage.
-  return kind !== "roll_back_service" && !isProjectRollback(command);
+  return !isRollback(command);
 }
 
 function formatRefusal({ message, details }: Finding): string {

@@ -19,6 +19,7 @@ import {
 } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
+import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import { serviceStorageMounts } from "../../../model/state/volumes/storage-mounts.ts";
 import { withPlaceholderSecrets } from "../service-state.ts";
 
@@ -117,4 +118,8 @@ function listMountsOfVolumes(state: ClusterState, volumes: readonly PersistentVo
   return [...new Set(candidates)]
     .flatMap(({ spec }) => serviceStorageMounts(state, spec))
     .filter(({ binding }) => binding !== undefined && names.has(binding.volume.name));
+}
+
+export function isRollback(command: Command): boolean {
+  return command.kind === "roll_back_service" || isProjectRollback(command);
 }

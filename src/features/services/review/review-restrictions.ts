@@ -33,7 +33,7 @@ import {
   isRestricted,
   listOpenedRoutes,
 } from "./opened-routes.ts";
-import { isVisible, type ProposedChange } from "./proposed-change.ts";
+import { isRollback, isVisible, type ProposedChange } from "./proposed-change.ts";
 
 export function reviewRestrictions(
   change: ProposedChange,
@@ -87,11 +87,14 @@ function reviewOpened(change: ProposedChange): readonly Finding[] {
 
 /** Returns why a Compose service may not leave a restricted route to `next`. */
 function checkOpening(change: ProposedChange, name: string, next: OwnedRoute): string | undefined {
-  if (next.rule.options?.allow === undefined)
+  if (next.rule.options?.allow === undefined) {
+    // A rollback has its own confirmation, and a warning says who gains access.
+    if (change.commands.some(isRollback)) return undefined;
     return describeOpening(
       name,
       'by giving the route `allow: [0.0.0.0/0, "::/0"]`, or those ranges in Traefik\'s ipAllowList.',
     );
+  }
   if (runsOtherVersion(change, next.key))
     return `Without its restriction, ${name} would serve the old version of ${next.key} to everyone, and keep doing so if the update fails. Deploy the new version with the restriction, and lift that once the rollout is complete.`;
   return undefined;

@@ -50,6 +50,7 @@ export function compareSpecs(
   const old = flattenSpec(withoutUnmountedProtection(before, after));
   const changes: FieldChange[] = [];
   const current = flattenSpec(after);
+  if (before.awaitsRemoval && !after.awaitsRemoval) current.set("removal", "cancelled");
   for (const name of new Set([...old.keys(), ...current.keys()])) {
     const isPrivate = hasValues
       ? [old, current].some((side) => containsPassword(name, side.get(name)))
@@ -90,7 +91,7 @@ function containsPassword(field: string, value = ""): boolean {
 }
 
 /** Flattens a spec into display values, keyed by field names that users recognize. */
-function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
+function flattenSpec(spec: ServiceSpec): Map<string, string> {
   const { template, mode, placement } = spec;
   const fields = new Map<string, string>();
   const set = (name: string, value: unknown) => flatten(fields, name, value);

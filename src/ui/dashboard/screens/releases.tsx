@@ -7,8 +7,10 @@ import {
   describeActor,
   describeRelease,
   describeReleaseCause,
+  describeRemoval,
   formatImageCell,
   isReleaseOffered,
+  listChangedMembers,
   listSuspectMembers,
   mayChange,
   summarizeMember,
@@ -126,7 +128,8 @@ function Release({ namespace, release, open, setOpen }: ReleaseProps) {
 }
 
 function Members({ namespace, release }: Pick<ReleaseProps, "namespace" | "release">) {
-  const { services, removed, outcome } = release;
+  const services = listChangedMembers(release);
+  const Removal = release.outcome === "succeeded" ? "del" : "span";
   const [limit, setLimit] = useState(maxMembers);
   return (
     <ul class="members">
@@ -147,9 +150,9 @@ function Members({ namespace, release }: Pick<ReleaseProps, "namespace" | "relea
           </li>
         );
       })}
-      {removed.map((name) => (
+      {release.removed.map((name) => (
         <li key={name}>
-          {name} <del>{outcome === "succeeded" ? "removed" : "to be removed"}</del>
+          {name} <Removal>{describeRemoval(release)}</Removal>
         </li>
       ))}
       {services.length > limit && (
