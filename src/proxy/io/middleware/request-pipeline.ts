@@ -183,7 +183,9 @@ export class RequestPipeline {
     if (!needsHttps && !isReady) return undefined;
     // A client behind another proxy does not see this proxy's ports.
     const publicPort = trustedLines === undefined ? port : 443;
-    if (publicPort === undefined) return httpsUnavailable;
+    const hasPassword = this.middleware.options.users !== undefined;
+    if (publicPort === undefined)
+      return { ...httpsUnavailable, ...(hasPassword && { deniedBy: "basic_auth" }) };
     const authority = publicPort === 443 ? name : `${name}:${publicPort}`;
     return this.#redirect(`https://${authority}${this.#target}`, true);
   }

@@ -40,7 +40,6 @@ export const httpsUnavailable: LocalResponse = {
   status: 403,
   message:
     "This route needs HTTPS, which this node does not serve. Start the daemon with a free --https-port, or give the route `https_redirect: false` or an HTTP listener.",
-  deniedBy: "basic_auth",
 };
 
 export function tooManyRequests(waitMs: number): LocalResponse {
