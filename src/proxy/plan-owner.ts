@@ -5,6 +5,7 @@ import { redirectsToHttps, requiresHttps } from "../model/state/certificates/vie
 import { parseFrontendKey } from "../model/state/frontends/frontend.ts";
 import { exposureOf } from "../model/state/network/exposure.ts";
 import { findClients } from "../model/state/network/port-clients.ts";
+import { withOutgoingRestrictions } from "../model/state/releases/outgoing-restrictions.ts";
 import type { Route } from "../model/state/routes/backends.ts";
 import { usersSecretOf } from "../model/state/routes/users-secrets.ts";
 import { planDiscoveryService, planFrontendEntry } from "./discovery/index.ts";
@@ -44,7 +45,8 @@ export function planOwner(inputs: RoutingInputs, key: ServiceKey): ServicePlan |
     const { backend, isClosed } = backends.planPort(exposed.port);
     ports.push({ ...planPortRoute(exposed.port, backend, allow), ...(isClosed && { isClosed }) });
   }
-  const hostRoutes = exposure.routes.map((route) =>
+  const routes = service ? withOutgoingRestrictions(state, service) : exposure.routes;
+  const hostRoutes = routes.map((route) =>
     planHostRoute(inputs, key, route, backends.planRoute(route)),
   );
   const metered = service && planMetering(state, service);

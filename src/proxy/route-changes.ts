@@ -20,6 +20,7 @@ import {
 import { listPrivateClients } from "../model/state/network/port-clients.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { listServicesWithChangedPolicies } from "../model/state/policies/task-policy.ts";
+import { listServicesWithChangedReleases } from "../model/state/releases/outgoing-restrictions.ts";
 import { activeRules, backendKeyOf, rulesByBackend } from "../model/state/routes/active-rules.ts";
 import { findServiceBackend, listRoutesOn } from "../model/state/routes/backends.ts";
 import {
@@ -52,6 +53,7 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
   const services = new Set([
     ...changed,
     ...listServicesWithChangedRoutes(before.state, after.state),
+    ...listServicesWithChangedReleases(before.state, after.state),
     ...listDependentServices(before.state, after.state, changed),
     ...listStoppingDependencies(before.state, after.state, changed),
     ...nodes

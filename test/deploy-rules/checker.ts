@@ -167,13 +167,13 @@ export class Checker {
     return observation;
   }
 
-  /** A database that has run another image does not go back, and stays as `newer` has it. */
+  /** A database that has run another image does not go back. Its port does. */
   #keepDatabase(version: Version, newer: Version | undefined): Version {
     const { databaseTag } = this.#site.host;
     const hasRunNewer = newer?.database !== undefined && newer.database === databaseTag;
     if (!hasRunNewer || version.database === undefined || version.database === databaseTag)
       return version;
-    return { ...version, database: newer.database, isDatabasePublished: newer.isDatabasePublished };
+    return { ...version, database: newer.database };
   }
 
   #recordSuccess(version: Version): void {

@@ -77,6 +77,8 @@ function toDatabase({ database, isDatabasePublished }: Version) {
     restart: "always",
     environment: { PGDATA: "/data" },
     volumes: ["data:/data"],
+    // A database that stays keeps its container, so that must not depend on the published port.
+    expose: ["5432"],
     ports: isDatabasePublished ? ["5432:5432"] : undefined,
   };
 }

@@ -15,7 +15,12 @@ import { sameValue } from "../same-value.ts";
 import { withPresentProtection } from "../volumes/recorded-settings.ts";
 import { findDatabaseRevision } from "./database-revision.ts";
 import { listProjectServices } from "./project-services.ts";
-import { oldSettingsOf, restoreSpec, withoutAddresses } from "./recorded-settings.ts";
+import {
+  oldSettingsOf,
+  restoreSpec,
+  withAddressesOf,
+  withoutAddresses,
+} from "./recorded-settings.ts";
 import { findMembers, findRetained, isHalted, releasesOf, withHalt } from "./release.ts";
 import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";
 
@@ -187,7 +192,7 @@ function planService(state: ClusterState, service: Service, side: Side | undefin
   const kept = findDatabaseRevision(state, service, wanted);
   if (kept !== undefined) {
     const stays = findRevisionSpec(state, service, kept) ?? service.spec;
-    const spec = kept === service.revision ? service.spec : stays;
+    const spec = withAddressesOf(kept === service.revision ? service.spec : stays, side.settings);
     const step = ifChanged(service, withSideHalt(spec, side.isHalted), kept);
     return { ...step, database: { revision: wanted } };
   }

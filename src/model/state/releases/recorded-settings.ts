@@ -60,3 +60,17 @@ export function restoreSpec(
 export function withoutAddresses({ publicPorts: _public, ...spec }: ServiceSpec): ServiceSpec {
   return { ...spec, ports: [], ingress: [] };
 }
+
+/** Gives a database that stays on its image the ports and routes of other settings. */
+export function withAddressesOf(spec: ServiceSpec, settings: Settings | undefined): ServiceSpec {
+  if (settings === undefined) return spec;
+  const { ports, ingress, publicPorts, keeps9200Private, formerRoutes } = settings;
+  return {
+    ...withoutAddresses(spec),
+    ports,
+    ingress,
+    ...(publicPorts && { publicPorts }),
+    ...(keeps9200Private && { keeps9200Private }),
+    ...(formerRoutes && { formerRoutes }),
+  };
+}

@@ -14,9 +14,17 @@ import {
 import { addRevision, markOutgoingRevision, setRevisionFailed } from "../fsm/apply-rollback.ts";
 import { applySpec } from "../fsm/apply-services.ts";
 import { checkAddresses } from "../network/check-addresses.ts";
+import { servicesByHost } from "../routes/backends.ts";
+import { sameValue } from "../same-value.ts";
 import { findRevertTarget } from "./database-revision.ts";
 import { listContested } from "./orphans.ts";
-import { oldSettingsOf, restoreSpec, withoutAddresses } from "./recorded-settings.ts";
+import { findOpenRule } from "./outgoing-restrictions.ts";
+import {
+  oldSettingsOf,
+  restoreSpec,
+  withAddressesOf,
+  withoutAddresses,
+} from "./recorded-settings.ts";
 import { withHalt } from "./release.ts";
 import type { Release, ReleaseMember } from "./release-record.ts";
 
@@ -48,7 +56,13 @@ export function revertRelease(
   const draft = editMap(restoreRemoved(state, release, atMs));
   const members = release.members.map((member): ReleaseMember => {
     const service = findService(member);
-    if (service === undefined || !reverted.has(member.name)) return member;
+    if (service === undefined) return member;
+    if (member.exception === "database") {
+      const spec = withAddressesOf(service.spec, member.previousSettings);
+      const next = { ...service, spec, version: state.index, updatedAtMs: atMs };
+      if (!sameValue(spec, service.spec)) draft.set(serviceKeyOf(spec), next);
+    }
+    if (!reverted.has(member.name)) return member;
     const { next, ...difference } = revertMember(state, service, member, failure);
     const isRetired = service.spec.awaitsRemoval && service.spec.isStopped;
     if (isRetired && staying.some((spec) => listContested(state, next.spec, spec).size > 0))
@@ -56,7 +70,10 @@ export function revertRelease(
     draft.set(serviceKey(namespace, member.name), next);
     return { ...member, ...difference };
   });
-  const { services, deprived } = dropTakenAddresses(state, draft.finish());
+  const { services, deprived } = dropTakenAddresses(
+    state,
+    keepRestrictedRules(state, draft.finish(), staying),
+  );
   const markDeprived = (member: ReleaseMember): ReleaseMember =>
     deprived.has(serviceKey(namespace, member.name)) ? { ...member, exception: "taken" } : member;
   return { services, members: members.map(markDeprived) };
@@ -99,6 +116,31 @@ function revertMember(
   const revised = addRevision(abandoned, template ?? spec.template, record, restored);
   const next: Service = { ...revised, rollout: "rolled_back" };
   return previous === member.previous ? { next } : { next, exception: "database" };
+}
+
+/** A member keeps a restricted route of the failed release, if one that stays would serve its path. */
+function keepRestrictedRules(
+  state: ClusterState,
+  restored: Services,
+  staying: readonly ServiceSpec[],
+): Services {
+  const specs = staying.flatMap((spec) => restored.get(serviceKeyOf(spec))?.spec ?? []);
+  const rules = specs.flatMap(({ ingress }) => ingress);
+  let services = restored;
+  for (const { key, before, after } of diffMaps(state.services, restored)) {
+    if (before === undefined || after === undefined) continue;
+    const kept = before.spec.ingress.filter((rule) => {
+      if (findOpenRule(rules, rule) === undefined) return false;
+      const others = servicesByHost(services).get(rule.host) ?? [];
+      return !others.some(({ spec }) =>
+        spec.ingress.some(({ host, path }) => host === rule.host && path === rule.path),
+      );
+    });
+    if (kept.length === 0) continue;
+    const spec = { ...after.spec, ingress: [...after.spec.ingress, ...kept] };
+    services = withEntry(services, key, { ...after, spec });
+  }
+  return services;
 }
 
 /** Keeps a rollback of one service from returning to a release that failed. */

@@ -2,16 +2,17 @@
 
 import t from "tap";
 import { imageUses } from "../../../../src/features/images/image-uses.ts";
-import { assert, serviceKey } from "../../../../src/lib/index.ts";
+import { assert, nodeId, serviceKey } from "../../../../src/lib/index.ts";
 import { defaultBackup } from "../../../../src/model/spec/storage/protection-defaults.ts";
 import { apply } from "../../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
-import { type Command, pinValueVersions } from "../../../../src/model/state/index.ts";
+import { type Command, pinValueVersions, templateOf } from "../../../../src/model/state/index.ts";
 import { measureNamespace } from "../../../../src/model/state/limits/state-size.ts";
 import { planRollback } from "../../../../src/model/state/releases/plan-rollback.ts";
 import { isHalted, releasesOf } from "../../../../src/model/state/releases/release.ts";
 import { listUnresolvedReleases } from "../../../../src/model/state/releases/undone-releases.ts";
 import { describeService } from "../../../../src/proxy/discovery/describe-services.ts";
+import { planRoutes } from "../../../../src/proxy/index.ts";
 import { parseValid } from "../../../compose/parse.ts";
 import { FakeCluster } from "../../../scheduler/fake-cluster.ts";
 
@@ -329,4 +330,76 @@ t.test("only removed services get whole specs, as far as they were retained", as
     kind: "refused",
     message: /that version of job is no longer retained/,
   });
+});
+
+const office = "allow: [10.0.0.0/8]";
+const site = (tag: string, more = "") => `web:${tag} ${route()}, ${more}`;
+const ownAdmin = `x-ingress: ["shop.test:80", {host: shop.test, path: /admin, port: 80, ${office}}]`;
+
+/** The images that serve `/admin` without a restriction. */
+function listOpenImages(shop: Shop): readonly string[] {
+  const { state, observations } = shop;
+  const { hostRoutes } = planRoutes({ state, observations, self: nodeId("n1") });
+  const found = hostRoutes.find(({ path }) => path === "/admin") ?? hostRoutes[0];
+  if (found === undefined || found.options?.allow) return [];
+  return shop.running(found.backend.service).map((task) => templateOf(state, task)?.image ?? "");
+}
+
+/** In each, `web:2` has an admin page, which only the office may see. */
+const restricted: Record<string, File> = {
+  "its own route": { web: `web:2 ${ownAdmin}` },
+  "its only route": { web: `web:2 ${route("/", office)}` },
+  "another service's route": { web: site("2"), gate: `gate:1 ${route("/admin", office)}` },
+};
+for (const [name, file] of Object.entries(restricted)) {
+  const ways: Record<string, (shop: Shop) => void> = {
+    "a failure": (shop) => shop.submit(shop.toCommand({ ...file, other: "other:bad" })),
+    "a rollback": (shop) => {
+      shop.up(file);
+      const plan = planRollback(shop.state, { namespace: "shop", nowMs: shop.now });
+      assert(plan.kind === "ready" && plan.command !== undefined, "it can go back");
+      shop.submit(plan.command);
+    },
+    "the earlier file": (shop) => {
+      shop.up(file);
+      shop.submit(shop.toCommand({ web: site("1") }));
+    },
+  };
+  for (const [way, leave] of Object.entries(ways)) {
+    t.test(`after ${way}, a version stays behind ${name} until it has stopped`, async (t) => {
+      const shop = new Shop({ web: site("1") });
+      leave(shop);
+      const open = new Set<string>();
+      const look = () => listOpenImages(shop).forEach((image) => void open.add(image));
+      look();
+      shop.run(90_000, look, 1_000);
+      t.ok(shop.countStarts("web") >= 3, "web:2 has run");
+      t.notOk(open.has("web:2"));
+      t.strictSame(listOpenImages(shop), ["web:1"]);
+    });
+  }
+}
+
+t.test("a version that stays keeps the restricted route of one that goes back", async (t) => {
+  const pause = "deploy: {update_config: {failure_action: pause}}";
+  const shop = new Shop({ web: site("1", pause) });
+  shop.up({ web: site("2", pause), gate: `gate:bad ${route("/admin", office)}` }, 90_000);
+  t.equal(shop.release?.outcome, "rolled_back");
+  t.equal(shop.spec("web")?.template.image, "web:2");
+  t.strictSame(listOpenImages(shop), []);
+});
+
+t.test("a database that stays on its image gets its earlier ports and routes", async (t) => {
+  const db = (tag: string, address: string, more: string) =>
+    `postgres:${tag} ${data}, ports: ["${address}:5432:5432"], ${route("/", more)}`;
+  const old = { db: db("16.4", "127.0.0.1", office), web: "web:1" };
+  for (const tag of ["bad", "2"]) {
+    const shop = new Shop(old);
+    const { ports, ingress, publicPorts } = shop.spec("db") ?? {};
+    shop.up({ db: db("16.5", "0.0.0.0", ""), web: `web:${tag} depends_on: [db]` }, 90_000);
+    if (tag === "2") shop.rollBack();
+    const spec = shop.spec("db");
+    t.equal(spec?.template.image, "postgres:16.5");
+    t.strictSame([spec?.ports, spec?.ingress, spec?.publicPorts], [ports, ingress, publicPorts]);
+  }
 });
