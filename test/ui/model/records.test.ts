@@ -9,8 +9,10 @@ import { prepareConfirmation } from "../../../src/ui/model/confirmations.ts";
 import {
   describeEvent,
   describeRelease,
+  describeRemoval,
   isReleaseOffered,
   isRevisionOffered,
+  listChangedMembers,
   listHistoryEntries,
   listSuspectMembers,
   routeToObject,
@@ -156,4 +158,14 @@ t.test("an event names its actor, and that of a release leads to its project", a
     "Revision 2: image changed. By a local user on n2.",
   );
   t.strictSame(routeToObject("release/shop/2"), { kind: "services", namespace: "shop" });
+});
+
+t.test("an orphan that could not return is listed once, and not as removed", async (t) => {
+  const shop = new FakeProject();
+  shop.deploy({ db: "db:1", web: "web:1" });
+  const [first] = releaseViews(shop.state, "shop");
+  assert(first !== undefined, "the deploy is a release");
+  const release = { ...first, removed: ["db"], outcome: "rolled_back" as const };
+  const names = listChangedMembers(release).map(({ name }) => name);
+  t.strictSame([names, describeRemoval(release)], [["web"], "was to be removed"]);
 });
