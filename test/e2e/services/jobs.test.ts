@@ -1,6 +1,6 @@
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
+import type { ServiceView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
@@ -113,8 +113,9 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.equal(up.status, 0, up.stderr);
     t.match(up.stderr, /once: .*1 completed/);
     t.match((await node.skein("ls")).stdout, /once +replicated +0\/0 \(1 completed\)/);
-    const { stdout } = await node.skein("status");
-    t.notMatch(stdout, /not converged/);
+    // The failed job is listed as soon as its alert has begun.
+    const { unsettled } = await node.json<StatusView>("status");
+    t.notMatch(unsettled.map(({ service }) => service).join(), "kinds/once");
     const triggered = await node.skein("cron", "trigger", "batch");
     t.equal(triggered.status, 2);
     t.match(triggered.stderr, /kinds\/batch has no schedule.*skein job run kinds\/batch/);

@@ -123,6 +123,7 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   );
   outputOf(["restore -n shop"], restored);
   t.equal(restored.stderr.match(/its files are missing on m1/g)?.length, 2, restored.stderr);
+  await until("ls -n shop", /app .*1\/1/);
   t.equal(await readRows(1), rows, "an emptied folder and a deleted volume are back");
   t.notMatch(hosts.daemonLog(1) + hosts.daemonLog(2), /correct-horse/);
 });
