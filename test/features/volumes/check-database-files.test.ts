@@ -415,6 +415,15 @@ t.test("the command of a refusal moves the files to where they are accepted", as
   }
 });
 
+t.test("the refusal of a rename stops the predecessor before its files move", async (t) => {
+  await using api = await KubeHarness.start();
+  const node = new Node(t, new Workload("Compose", api));
+  node.write(await node.run(v("postgres:17")), at(".", 17));
+  node.rename({ removesOrphans: true });
+  await node.submit(v("postgres:17", { pgdata: `${data}/pg` }));
+  t.match(await node.check(), /^default\/renamed would start empty .* `skein stop default\/web`/);
+});
+
 t.test("files in an anonymous volume are named when a mount would cover them", async (t) => {
   await using api = await KubeHarness.start();
   const node = new Node(t, new Workload("Compose", api));

@@ -123,9 +123,13 @@ async function checkFiles(
   if (readable === undefined)
     return describeOtherVersion(withoutPin(facts.image.image), major ?? "", first);
   if (path === undefined || hasKeptLayout(facts)) return undefined;
-  const node = nodeName(deps.state.get(), task.nodeId);
+  const state = deps.state.get();
+  const node = nodeName(state, task.nodeId);
+  const { mount } = facts.previous ?? facts.data;
+  const recorded = findLocation(state, mount, task.nodeId)?.database?.service;
+  const writer = recorded !== undefined && state.services.has(recorded) ? recorded : task.service;
   const wanted = resolvePlace(facts.volumes, path);
-  return describeMisplacedFiles({ service: task.service, node, path, wanted }, readable);
+  return describeMisplacedFiles({ service: task.service, writer, node, path, wanted }, readable);
 }
 
 /** The files in the data directory. Immich's image keeps them below it, in `data/MAJOR`. */

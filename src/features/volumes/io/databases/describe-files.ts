@@ -7,6 +7,8 @@ import type { DatabaseFiles, Place } from "./data-volumes.ts";
 
 type Start = {
   readonly service: string;
+  /** The service that runs on the files. After a refused rename, that is the predecessor. */
+  readonly writer: string;
   readonly node: string;
   /** The data directory in the container, and where that is. */
   readonly path: string;
@@ -25,14 +27,14 @@ export function describeOtherVersion(
 }
 
 export function describeMisplacedFiles(start: Start, files: DatabaseFiles): FilesProblem {
-  const { service: key, node, path, wanted } = start;
+  const { service: key, writer, node, path, wanted } = start;
   const place = wanted?.volume.name === undefined ? path : describePlace(wanted);
   const summary = `${key} would start empty in ${place}, because its files are in ${describePlace(files)}`;
   const command = wanted && formatMove(files, wanted, node);
   const remedy =
     command === undefined
       ? "Keep the mount and the data directory as they were."
-      : `To move them, run \`skein stop ${key}\`, then ${command}.`;
+      : `To move them, run \`skein stop ${writer}\`, then ${command}.`;
   return { summary, remedy };
 }
 
