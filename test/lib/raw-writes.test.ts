@@ -40,6 +40,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   ],
   "src/features/backups/io/fill-volumes.ts": [1, "a download that is repeated after a crash"],
   "src/features/backups/io/read-data.ts": [1, "a scratch file for restic"],
+  "src/features/backups/io/restore-room.ts": [1, "a probe that renames no file"],
   "src/features/backups/io/restore-path.ts": [5, "syncs the file system before and after renaming"],
   "src/agent/runtime/io/docker/volumes/volume-directory.ts": [4, "ends each change with a sync"],
   "src/automation/gitops/render/io/render-commit.ts": [1, "a temporary checkout"],

@@ -87,7 +87,14 @@ export function* listServicesWithChangedReleases(
     const records = [...(change.before ?? []), ...(change.after ?? [])];
     for (const [old, next] of Map.groupBy(records, ({ number }) => number).values()) {
       const isSame = old?.outcome === next?.outcome && old?.members.length === next?.members.length;
-      if (!isSame) yield* (old?.members ?? []).map(({ name }) => serviceKey(change.key, name));
+      if (isSame) continue;
+      const keys = (old?.members ?? []).map(({ name }) => serviceKey(change.key, name));
+      yield* keys.filter((key) => hasOldTask(after, key));
     }
   }
+}
+
+function hasOldTask(state: ClusterState, key: ServiceKey): boolean {
+  const current = state.services.get(key)?.revision;
+  return tasksOf(state, key).some(({ revision }) => revision !== current);
 }
