@@ -31,7 +31,8 @@ export function toSnapshotLabels(
     ...(backup.isArchive && { archive: "true" }),
     ...(isEmpty && { empty: "true" }),
     ...(bytes !== undefined && { bytes: String(bytes) }),
-    ...(siblings.length > 0 && { siblings: siblings.map(escapeSibling).join("~") }),
+    ...(siblings.length > 0 && { siblings: toListTag(siblings) }),
+    ...toSetTags(backup),
   };
   return { host: volume, atMs, tags };
 }
@@ -45,7 +46,8 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
     const content = {
       method,
       isEmpty: empty !== undefined,
-      siblings: parseSiblings(siblings),
+      siblings: parseListTag(siblings),
+      ...parseSetTags(tags),
       ...(tags["archive"] && { isArchive: true }),
       ...(tags["database"] && { database: tags["database"] }),
       ...parseCommandTags(tags),
@@ -90,13 +92,59 @@ function pickOwnerTags({
   return { ...(kind && { kind }), ...(namespace && { namespace }), ...(claim && { claim }) };
 }
 
-/** A host path may contain the separator. */
-function escapeSibling(name: string): string {
-  return name.replaceAll("%", "%25").replaceAll("~", "%7E");
+function toSetTags({ set, members = [], consistency }: Omit<BackupView, "id">) {
+  if (set === undefined) return {};
+  const names = members.map(({ volume, replica }) => `${replica}:${volume}`);
+  return { set, members: toListTag(names), ...(consistency && { consistency }) };
 }
 
-function parseSiblings(tag: string | undefined): string[] {
+function parseSetTags({ set, members: names, consistency }: RepositorySnapshot["tags"]) {
+  if (!set) return {};
+  const members = parseListTag(names).map((name) => {
+    const [replica = "", ...rest] = name.split(":");
+    return { volume: rest.join(":"), replica };
+  });
+  return { set, members, ...(consistency && { consistency }) };
+}
+
+/** A host path may contain the separator. */
+function toListTag(names: readonly string[]): string {
+  return names.map((name) => name.replaceAll("%", "%25").replaceAll("~", "%7E")).join("~");
+}
+
+function parseListTag(tag: string | undefined): string[] {
   return tag?.split("~").map((name) => name.replaceAll("%7E", "~").replaceAll("%25", "%")) ?? [];
+}
+
+/** What a repository has of one backup of a project. All parts have the same `atMs`. */
+export type BackupSet = {
+  readonly parts: readonly BackupView[];
+  /** The members without a part. The backup is partial unless this is empty. */
+  readonly missing: NonNullable<BackupView["members"]>;
+  /** The weakest of its parts. Undefined if they may disagree. */
+  readonly consistency: "instant" | "ordered" | undefined;
+};
+
+/** The backups of projects in a listing, by their id. Backups from before 0.7 are in none. */
+export function groupSets(all: readonly BackupView[]): ReadonlyMap<string, BackupSet> {
+  const sets = new Map<string, BackupSet>();
+  for (const [id, parts] of Map.groupBy(all, ({ set }) => set)) {
+    if (id === undefined) continue;
+    const missing = (parts[0]?.members ?? []).filter(
+      ({ volume, replica }) =>
+        !parts.some((part) => part.volume === volume && part.replica === replica),
+    );
+    sets.set(id, { parts, missing, consistency: findWeakestConsistency(parts) });
+  }
+  return sets;
+}
+
+function findWeakestConsistency(parts: readonly BackupView[]): BackupSet["consistency"] {
+  const levels = parts.map(({ consistency }) => consistency);
+  if (levels.every((level) => level === "instant")) return "instant";
+  return levels.every((level) => level === "instant" || level === "ordered")
+    ? "ordered"
+    : undefined;
 }
 
 export function backupsInSeries(backups: readonly BackupView[], series: Series): BackupView[] {

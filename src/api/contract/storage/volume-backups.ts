@@ -64,8 +64,20 @@ export const backupViewSchema = z.object({
     .optional(),
   /** `postgres`, `mysql`, `sqlite` or `mongodb`, if the files of one were read while in use. */
   database: z.string().optional(),
-  /** The other volumes that were to be backed up at the same instant. */
+  /** The other volumes of its replica or pool. A database may need them in order to start. */
   siblings: z.array(z.string()),
+  /** The opaque id that all parts of one backup of a project share. Absent before version 0.7. */
+  set: z.string().optional(),
+  /**
+   * With `set`: all data of the project that had backups in this repository, including this part.
+   * The set lacks a member whose node was down, whose backup failed, or that was not due.
+   */
+  members: z.array(z.object({ volume: z.string(), replica: z.string() })).optional(),
+  /**
+   * With `set`: `instant` if it is from the set's common instant, or `ordered` if it was read in an
+   * order in which no row lacks its file. Absent if it may disagree with the other parts.
+   */
+  consistency: z.string().optional(),
 });
 
 /** Adds the steps `dumping`, `staging`, `uploading`, `stored`, `chosen`, `downloading`, `replacing`, `loading` and `working`. */
