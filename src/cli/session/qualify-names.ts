@@ -1,6 +1,5 @@
 // Qualifies short object names with the project in the current folder.
 
-import { resolve } from "node:path";
 import { CliError } from "./cli-error.ts";
 import { askYesNo, type YesFlag } from "./confirm.ts";
 import { resolvePod, selectTask } from "./find-task.ts";
@@ -42,7 +41,7 @@ type Resource = {
   readonly usedBy?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
 };
-type Named = readonly Resource[];
+export type Named = readonly Resource[];
 
 /**
  * Refuses a bare name, such as that of an external volume, if only other projects use the object.
@@ -87,15 +86,6 @@ export async function qualifyResourceName(
     `notice: using the one named exactly "${text}"; this project's is ${qualified}. Write that name to use it.\n`,
   );
   return text;
-}
-
-/** Like {@link qualifyResourceName}, but also resolves a folder such as `./data`. */
-export async function qualifyDataName(
-  session: Session,
-  text: string,
-  known: Named,
-): Promise<string> {
-  return /^[./]/.test(text) ? resolve(text) : await qualifyResourceName(session, text, known);
 }
 
 /** Resolves a name for a command that can also create it. The user has to decide which is meant. */

@@ -15,6 +15,8 @@ const recordViewSchema = z.object({
   namespace: z.string().nullable(),
   /** Set if it is backed up off-site, or has been. */
   hasBackups: z.boolean().optional(),
+  /** For a host path, the relative mount sources that map to it, such as `./data`. */
+  aliases: z.array(z.object({ namespace: z.string(), path: z.string() })).optional(),
   locations: z.array(
     z.object({
       node: z.string(),

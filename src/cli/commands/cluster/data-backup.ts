@@ -1,7 +1,7 @@
 // The part of `skein backup` that selects and backs up application data.
 
 import { formatBytes } from "../../../lib/units.ts";
-import { qualifyDataName } from "../../session/qualify-names.ts";
+import { resolveData } from "../../session/resolve-data.ts";
 import type { Session } from "../../session/session.ts";
 import { withProgress } from "../storage/volume-transfer.ts";
 
@@ -17,9 +17,10 @@ export async function toDataRules(
   session: Session,
   { include = [], exclude = [], stop, live }: DataFlags,
 ) {
-  const records = await session.client.call("listStorage", { signal: session.signal });
-  const qualify = (names: readonly string[]) =>
-    Array.fromAsync(names, (name) => qualifyDataName(session, name, records));
+  const qualify = async (names: readonly string[]) => {
+    const named = await Array.fromAsync(names, (name) => resolveData(session, name));
+    return named.flatMap(({ volumes }) => volumes);
+  };
   return [
     ...(await qualify(include)).map((name) => ({
       name,

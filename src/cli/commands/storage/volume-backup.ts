@@ -11,7 +11,7 @@ import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
-import { qualifyDataName } from "../../session/qualify-names.ts";
+import { qualifyDataName } from "../../session/resolve-data.ts";
 import { type Session, show } from "../../session/session.ts";
 import { restoreDatabase } from "./restore/restore-database.ts";
 import { listKnownVolumes } from "./volume.ts";

@@ -17,7 +17,8 @@ import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
-import { qualifyResourceName, qualifyWriteTarget } from "../../session/qualify-names.ts";
+import { qualifyWriteTarget } from "../../session/qualify-names.ts";
+import { qualifyDataName } from "../../session/resolve-data.ts";
 import { saveArchive } from "../../session/save-archive.ts";
 import { type Session, show } from "../../session/session.ts";
 import { confirmColocation } from "./confirm-colocation.ts";
@@ -40,7 +41,7 @@ export type CopyFlags = Flags & { readonly to: string };
 
 /** `skein volume copy VOLUME --to NODE`. Its name does not say that it stops services, so it asks. */
 export async function copyVolume(session: Session, text: string, flags: CopyFlags): Promise<void> {
-  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
+  const volume = await qualifyDataName(session, text, await listKnownVolumes(session));
   if (!flags.yes) await confirmStop(session, volume, flags);
   await transferVolume(session, volume, flags);
 }
@@ -105,7 +106,7 @@ export async function exportVolume(
   { node, stop, detach }: Flags,
 ): Promise<void> {
   const { client, signal } = session;
-  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
+  const volume = await qualifyDataName(session, text, await listKnownVolumes(session));
   let size = 0;
   let source = "";
   let stopped: readonly string[] = [];
@@ -154,7 +155,7 @@ export async function importVolume(
   const known = await listKnownVolumes(session);
   // --replace refers to an existing volume.
   const volume = replace
-    ? await qualifyResourceName(session, text, known)
+    ? await qualifyDataName(session, text, known)
     : await qualifyWriteTarget(session, text, known, { yes });
   const source = file === "-" ? "standard input" : file;
   if (replace)

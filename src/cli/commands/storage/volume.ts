@@ -17,7 +17,7 @@ import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { asUserText } from "../../session/qualify-commands.ts";
-import { qualifyResourceName } from "../../session/qualify-names.ts";
+import { qualifyDataName } from "../../session/resolve-data.ts";
 import { type Session, show } from "../../session/session.ts";
 import { isClusterVolume } from "../cluster/is-cluster-volume.ts";
 import { fetchProtectedVolumes } from "./replication/find-protected.ts";
@@ -62,7 +62,7 @@ export async function inspectVolume(
 ): Promise<void> {
   const protections = await fetchProtectedVolumes(session);
   const known = [...(await listKnownVolumes(session)), ...protections];
-  const volume = await qualifyResourceName(session, text, known);
+  const volume = await qualifyDataName(session, text, known);
   const own = protections.filter(({ name }) => name === volume);
   const list = await session.client
     .call("getVolume", { params: { volume }, signal: session.signal })
@@ -99,7 +99,7 @@ export async function removeVolumes(
     ...(nodeFlag.node === undefined ? unreachable : []),
   ];
   const known = await listKnownVolumes(session);
-  const names = await Promise.all(texts.map((text) => qualifyResourceName(session, text, known)));
+  const names = await Promise.all(texts.map((text) => qualifyDataName(session, text, known)));
   const views = all.filter((view) => names.some((name) => isCopyOf(name, view)));
   const missing = names.find((name) => !views.some((view) => isCopyOf(name, view)));
   if (missing !== undefined) throw notFound(missing, nodeFlag);

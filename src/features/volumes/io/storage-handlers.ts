@@ -8,29 +8,21 @@ import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { ForbiddenError, type TokenScope } from "../../../api/server/rbac/scope.ts";
-import type { Abortable, NodeId } from "../../../lib/index.ts";
-import { reportCoverage } from "../../../model/state/backups/coverage-report.ts";
-import type { CoverageRow } from "../../../model/state/backups/coverage-row.ts";
-import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import {
   allStorageMounts,
   type ClusterNode,
   type ClusterState,
-  compareText,
   describeData,
   findLocation,
   locationNodeName,
-  memberStatus,
-  perNodeSlot,
   type StorageLocation,
-  serviceKeyOf,
   sourcesOf,
   storageOf,
 } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
-import type { StorageRecord } from "../../../model/state/volumes/storage-record.ts";
-import { listStorePeers } from "../../../model/state/volumes/store-members.ts";
 import { findNode, listNodeVolumes, type VolumeContext } from "./find-volumes.ts";
+import { listRecords } from "./list-records.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
 export const storageHandlers: Handlers<"storage", VolumeContext> = {
@@ -45,6 +37,9 @@ export const storageHandlers: Handlers<"storage", VolumeContext> = {
           )
           .map((record) => ({
             ...record,
+            ...(record.aliases && {
+              aliases: record.aliases.filter(({ namespace }) => scope.has(namespace)),
+            }),
             locations: record.locations.map((each) => ({
               ...each,
               services: filterServiceKeys(each.services, scope),
@@ -88,57 +83,6 @@ export function checkOwnStorage(
     );
   if (name.includes("/")) scope.requireNamespace(name.slice(0, name.indexOf("/")));
   else checkOwnership(scope, { kind: "volume", name });
-}
-
-type ListedRecord = Pick<StorageRecord, "isSingle" | "locations"> &
-  Pick<CoverageRow, "kind" | "namespace">;
-
-function listRecords(context: VolumeContext) {
-  const state = context.state.get();
-  // Only an admin may read the settings of the cluster's backup.
-  const rows = reportCoverage(state, context.observations.get(), context.clock.now()).map(
-    ({ repository: _, ...row }) => row,
-  );
-  // A suspect node counts as unreachable, because a node that is left alone marks none as failed.
-  const isReachable = (node: NodeId) =>
-    node === context.self || memberStatus(context.observations.get(), node) === "alive";
-  const coverage = Map.groupBy(rows, ({ name }) => name);
-  const backedUp = new Set(volumeBackups(state).map(({ name }) => name));
-  // Shared storage and scratch space may have no record.
-  const unrecorded = rows
-    .filter(({ name }) => !storageOf(state).has(name))
-    .map(({ name, kind, namespace }): [string, ListedRecord] => [
-      name,
-      { kind, namespace, locations: [] },
-    ]);
-  return [...storageOf(state), ...unrecorded]
-    .sort(([a], [b]) => compareText(a, b))
-    .map(([name, { kind, namespace = null, isSingle, locations }]) => ({
-      name,
-      kind,
-      namespace,
-      ...((backedUp.has(name) || locations.some(({ backup }) => backup?.success)) && {
-        hasBackups: true,
-      }),
-      locations: locations.map((location) => ({
-        node: locationNodeName(state, location),
-        slot: isSingle || location.slot === perNodeSlot ? null : location.slot,
-        status: location.lost ?? (isReachable(location.nodeId) ? "ok" : "unreachable"),
-        hasData: location.hasData,
-        services: location.users.filter((key) => state.services.has(key)),
-        volumes: location.imageVolumes?.map((volume) => volume.name),
-        storePeers: findStorePeers(state, location),
-      })),
-      coverage: coverage.get(name) ?? [],
-    }));
-}
-
-function findStorePeers(state: ClusterState, { users }: StorageLocation): string[] | undefined {
-  const peers = users
-    .flatMap((user) => listStorePeers(state, user))
-    .map(({ spec }) => serviceKeyOf(spec))
-    .filter((peer) => !users.includes(peer));
-  return peers.length === 0 ? undefined : [...new Set(peers)];
 }
 
 async function reset(request: RouteRequest<"resetStorage">, context: VolumeContext) {

@@ -1,7 +1,7 @@
 // Implements `skein volume move` and `failover`, which change a volume's primary.
 
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
-import { qualifyResourceName } from "../../../session/qualify-names.ts";
+import { qualifyDataName } from "../../../session/resolve-data.ts";
 import { type Session, show } from "../../../session/session.ts";
 import { confirmColocation } from "../confirm-colocation.ts";
 import { listKnownVolumes } from "../volume.ts";
@@ -16,7 +16,7 @@ export async function moveVolume(session: Session, text: string, flags: CopyFlag
   const hasPools = (await fetchProtectedVolumes(session)).length > 0;
   const before = hasPools ? (await resolveVolume(session, text)).view : undefined;
   if (!before?.copies.length) {
-    const name = await qualifyResourceName(session, text, await listKnownVolumes(session));
+    const name = await qualifyDataName(session, text, await listKnownVolumes(session));
     return await transferVolume(session, name, flags);
   }
   const { name: volume, primary: from } = before;
