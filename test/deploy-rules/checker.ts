@@ -189,9 +189,12 @@ export class Checker {
   /** Whether it has a secret or image that was deployed before, and may have been replaced since. */
   #mayBeStale(version: Version, user: User): boolean {
     if (!this.#way.checksAge) return false;
-    const secrets = this.#accepted.flatMap(({ secret }) => secret ?? []);
-    const isOldSecret =
-      secrets.some((each) => each === version.secret) && new Set(secrets).size > 1;
+    const isOld = (name: "secret" | "certificate") => {
+      const values = new Set(this.#accepted.flatMap((each) => each[name] ?? []));
+      const isInUse = this.#live.every((each) => each[name] === version[name] && each.path);
+      return values.size > 1 && values.has(version[name] as never) && !isInUse;
+    };
+    const isOldSecret = isOld("secret") || isOld("certificate");
     return isOldSecret || (this.#deployer.reusesImage?.(version, user) ?? false);
   }
 

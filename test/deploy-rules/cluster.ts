@@ -57,13 +57,13 @@ const privateKey = await generateKeyPairFromSeed("Ed25519", hash("sha256", "n1",
 const self = nodeId(peerIdFromPrivateKey(privateKey).toString());
 const settings = readSettings({ name: "n1", listen: "127.0.0.1:7946" }, {});
 
-export async function startCluster(host: Host) {
+export async function startCluster(host: Host, rules = maxClusterVersion) {
   const resources = new AsyncDisposableStack();
   const context = createContext(host, resources);
   const { state, observations, submit, signal, credentials } = context;
   const node = clusterNode("n1", { id: self });
   const { clusterId } = credentials;
-  const founding = { clusterId, node, rules: maxClusterVersion, addressRange: "10.56.0.0/16" };
+  const founding = { clusterId, node, rules, addressRange: "10.56.0.0/16" };
   await submit({ kind: "bootstrap", ...founding }, { signal });
 
   const { pending } = await startScheduler(context);
@@ -144,6 +144,7 @@ export async function startCluster(host: Host) {
     host,
     /** What a client in the daemon's process needs. Nothing here asks for logs, events or metrics. */
     api: { ...deps, handlers, discoverOwners, forKubernetes } as unknown as SyncDeps,
+    keyService: secrets.keyService,
     /** The table that the proxy serves. */
     table,
     refreshPodFiles: () => pods.refresh({ signal }),

@@ -18,13 +18,14 @@ export function toComposeFile(version: Version): string {
     configs: { ...(config && { settings: { content: config } }) },
     secrets: {
       ...(secret && { key: { environment: "KEY" } }),
+      ...(version.certificate && { pem: { environment: "PEM" } }),
       ...(fault === "bad secret" && { absent: { external: true } }),
     },
   });
 }
 
-export function toVariables({ secret }: Version): Readonly<Record<string, string>> {
-  return secret ? { KEY: secret } : {};
+export function toVariables({ secret, certificate }: Version): Readonly<Record<string, string>> {
+  return { ...(secret && { KEY: secret }), ...(certificate && { PEM: certificate }) };
 }
 
 function toMainService(version: Version) {
@@ -92,7 +93,8 @@ function toAccess(version: Version, service: string) {
     basic_auth: users && listUsers(users).map((line) => line.split("$").join("$$")),
   };
   const routes = [];
-  if (service === name && path) routes.push({ ...route, path, ...restrictions });
+  const certificate = version.certificate && "pem";
+  if (service === name && path) routes.push({ ...route, path, certificate, ...restrictions });
   if (service === findOwner(version, "apiRoute")) routes.push({ ...route, path: "/api" });
   const ports = [];
   if (service === findOwner(version, "port"))

@@ -6,7 +6,8 @@ import { containerLabels } from "../../src/agent/runtime/index.ts";
 import type { MemoryContainer } from "../../src/agent/runtime/memory-host.ts";
 import { isSandbox } from "../../src/agent/runtime/sandbox.ts";
 import type { TaskId } from "../../src/lib/index.ts";
-import { type MountSpec, mapValueMounts } from "../../src/model/spec/index.ts";
+import { type MountSpec, mapValueMounts, unmountedSecretsOf } from "../../src/model/spec/index.ts";
+import { findValueVersion } from "../../src/model/state/index.ts";
 import type { DiscoveryService } from "../../src/proxy/discovery/index.ts";
 import type { Backend } from "../../src/proxy/route-table.ts";
 import type { Cluster } from "./cluster.ts";
@@ -21,7 +22,8 @@ const generatedId =
 export async function observe(cluster: Cluster): Promise<Observation> {
   await cluster.refreshPodFiles();
   const facts = new Map<string, string>();
-  const subjects = [...listSpecs(cluster), ...listContainers(cluster), ...listTable(cluster)];
+  const lists = [listSpecs, listCertificates, listContainers, listTable];
+  const subjects = lists.flatMap((list) => [...list(cluster)]);
   for (const [subject, value] of subjects) flatten(`${subject} `, value, facts);
   return facts;
 }
@@ -53,6 +55,15 @@ type Subject = readonly [name: string, value: unknown];
 function* listSpecs({ state }: Cluster): Iterable<Subject> {
   for (const [key, { spec }] of state.get().services)
     yield [`spec ${key}`, mapValueMounts(spec, (mount) => ({ ...mount, version: 0 }))];
+}
+
+function* listCertificates({ state, keyService }: Cluster): Iterable<Subject> {
+  for (const { spec } of state.get().services.values())
+    for (const secret of unmountedSecretsOf(spec)) {
+      const body = findValueVersion(state.get(), secret)?.body;
+      const content = body?.kind === "sealed" ? keyService.openAsVoter(secret, body) : [];
+      yield [`certificate ${secret.name}`, Buffer.from(content).toString()];
+    }
 }
 
 function* listContainers({ host }: Cluster): Iterable<Subject> {

@@ -33,9 +33,9 @@ export class Site implements AsyncDisposable {
     this.cluster = cluster;
   }
 
-  static async start(): Promise<Site> {
+  static async start(rules?: number): Promise<Site> {
     const host = new Host();
-    const site = new Site(host, await startCluster(host));
+    const site = new Site(host, await startCluster(host, rules));
     await site.#awaitReport();
     return site;
   }

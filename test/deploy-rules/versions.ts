@@ -30,6 +30,8 @@ const choices = {
   hasMigration: [false, true],
   database: [undefined, "17.1", "17.2", "18.1"],
   isDatabasePublished: [false, true],
+  /** The content of the secret that the main route has as its certificate. Only in Compose files. */
+  certificate: [undefined, "spring", "summer", "autumn"],
 } as const;
 
 type Setting = keyof typeof choices;

@@ -11,12 +11,12 @@ import {
   type Manifest,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
-import { unmountedSecretsOf } from "../../model/spec/storage/stored-value-mounts.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
 import { CommitLookup } from "./project-commit.ts";
+import type { StagedServices } from "./secrets/stage-secrets.ts";
 
 const migrationBackoff = { initialMs: 250, maxMs: 3_000 };
 
@@ -36,7 +36,7 @@ export type DeployOptions = PrepareOptions & {
 type DeployResult = {
   readonly applied: RouteResponse<"applyServices">;
   readonly removed: readonly { readonly namespace: string; readonly name: string }[];
-  /** It may have replaced the secret of a certificate or backup, which changes no service. */
+  /** It has replaced the secret of a certificate or backup, which changes no service. */
   readonly replacesSecrets: boolean;
   /** When builds and uploads were done. Earlier events do not belong to this rollout. */
   readonly preparedAtMs: number;
@@ -57,7 +57,8 @@ export async function deploy(
   const { isDryRun, files, pull, removeOrphans, queue = true } = options;
   using commitLookup = isDryRun ? undefined : new CommitLookup(context, files);
   const { values, takeover } = await prepareDeploy(context, manifest, options);
-  let { services } = values;
+  const { services } = values;
+  let stored: StagedServices = { services };
   await checkWriters(context, services, options);
   await checkExternalVolumes(context, services);
   await options.checkServices?.(services);
@@ -73,7 +74,7 @@ export async function deploy(
     client.call("applyServices", {
       query: { queue: queue ? "true" : "false", commit, rerun: "finished" },
       body: {
-        services,
+        ...(dryRun ? { services } : stored),
         dryRun,
         pull,
         remove: orNothing(removed),
@@ -90,12 +91,11 @@ export async function deploy(
   const apply = () => (isDryRun ? submit(true) : retry(() => submit(false, commit)));
   // Nothing is stored, stopped or adopted for services that the cluster would reject.
   if (takeover || (values.hasChanges && !isDryRun)) await preview();
-  services = await values.store();
+  stored = await values.store();
   const applied = await (takeover ? takeover(apply) : apply());
   const verb = isDryRun ? "would remove" : "removing";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
-  const replacesSecrets = values.hasChanges && services.flatMap(unmountedSecretsOf).length > 0;
-  return { applied, removed, replacesSecrets, preparedAtMs };
+  return { applied, removed, replacesSecrets: stored.secrets !== undefined, preparedAtMs };
 }
 
 /** Returns a function that repeats a request for as long as it would stop a running migration. */

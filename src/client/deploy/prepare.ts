@@ -7,7 +7,11 @@ import { resolvePwdMounts, syncManifestFiles } from "./file-sync/deploy-steps.ts
 import type { FileSyncOptions } from "./file-sync/options.ts";
 import type { BuildOptions } from "./images/built-images.ts";
 import { uploadRegistryLogins } from "./images/upload-logins.ts";
-import { planValues, type StageSecretsOptions } from "./secrets/stage-secrets.ts";
+import {
+  planValues,
+  type StagedServices,
+  type StageSecretsOptions,
+} from "./secrets/stage-secrets.ts";
 import type { TakeoverOptions } from "./takeover/deploy-steps.ts";
 
 export type PrepareOptions = BuildOptions &
@@ -25,7 +29,7 @@ export async function prepareServices(
   options: PrepareOptions,
 ): Promise<ServiceSpec[]> {
   const { values, takeover } = await prepareDeploy(context, source, options);
-  const services = await values.store();
+  const { services } = await values.store();
   return takeover ? await takeover(async () => services) : services;
 }
 
@@ -59,7 +63,7 @@ export async function uploadDependencies(
   context: DeployContext,
   source: Manifest,
   options: PrepareOptions,
-): Promise<ServiceSpec[]> {
+): Promise<StagedServices> {
   const values = await planDependencies(context, source, options);
   return await values.store();
 }

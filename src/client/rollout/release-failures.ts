@@ -79,7 +79,7 @@ function describeException(
       return `${name} did not go back whole, because another service has a port, a route or the storage that it had. See: skein history -n ${namespace}`;
     case undefined:
       return isStopped
-        ? `${name} is new, so it was stopped, and has no ports or routes. The next deploy starts it. To remove it: skein rm ${key}`
+        ? `${name} is new, so it was stopped, and serves nothing. The next deploy starts it. To remove it: skein rm ${key}`
         : undefined;
   }
 }

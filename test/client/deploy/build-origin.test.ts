@@ -97,7 +97,9 @@ function openProject(t: Test, { hasGit = true } = {}) {
     const session = openSession(namespace, flags);
     const files = await loadManifestFiles(session, {});
     const options = { files, isDryRun: false, registryAuth: false, ...flags };
-    const [spec] = await uploadDependencies(session, readManifest(session, {}, files), options);
+    const {
+      services: [spec],
+    } = await uploadDependencies(session, readManifest(session, {}, files), options);
     assert(spec !== undefined, "the file has a service");
     if (!options.isDryRun) deployed.set(`${flags.cluster ?? "a"}/${namespace}`, spec);
     return versions.find((each) =>

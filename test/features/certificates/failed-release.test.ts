@@ -13,9 +13,10 @@ async function moveRoute() {
   const deploy = async (name: string, version: number) => {
     const value = { kind: "secret", name: "pem" } as const;
     const body = { kind: "sealed", key: "", box: name } as const;
-    leader.commit({ kind: "put_value", value, version, body, nowMs: version });
+    leader.commit({ kind: "put_value", value, version, body, isStaged: true, nowMs: version });
     const ingress = [rule(name, { certificate: "pem" })];
-    leader.commit(put({ ingress, template: template({ image: `web:${version}` }) }));
+    const command = put({ ingress, template: template({ image: `web:${version}` }) });
+    leader.commit({ ...command, values: [{ ...value, version }] } as typeof command);
     await leader.pass(2 * minuteMs);
   };
   await deploy(host, 1);
@@ -33,13 +34,3 @@ t.test("a host that returns after a failed release still has its own certificate
   t.equal(leader.state.get().services.get(web)?.spec.ingress[0]?.host, host);
   t.equal(leader.stored.record.certificate?.chainPem, host);
 });
-
-t.test(
-  "the certificate of a host that a release has dropped goes when that succeeds",
-  async (t) => {
-    const leader = await moveRoute();
-    leader.commit(endRelease);
-    await leader.pass(2 * minuteMs);
-    t.equal(leader.stored.record.certificate, undefined);
-  },
-);

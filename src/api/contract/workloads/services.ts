@@ -210,6 +210,11 @@ export const routes = {
       restart: z.array(serviceParams).max(1_000).optional(),
       /** Those of `services` that had finished in a backup. If they are new, they do not run. */
       finished: z.array(finishedServiceSchema).max(1_000).optional(),
+      /** Staged versions of the secrets of certificates and backups, which become current. */
+      secrets: z
+        .array(z.strictObject({ name: z.string().min(1).max(400), version: z.int().positive() }))
+        .max(1_000)
+        .optional(),
       /** Overrides the services' pull policies for this request. */
       pull: z.enum(["always", "missing", "never"]).optional(),
       versions: expectedVersionsSchema,

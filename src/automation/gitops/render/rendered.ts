@@ -63,6 +63,8 @@ export type PrepareRequest = {
 
 export type Prepared = {
   readonly services: readonly ServiceSpec[];
+  /** The staged secrets of certificates and backups. */
+  readonly secrets?: { name: string; version: number }[];
   /** The pinned images of the project's builds, by build digest. */
   readonly images: Readonly<Record<string, string>>;
 };

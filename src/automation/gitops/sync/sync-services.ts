@@ -28,7 +28,7 @@ import { clusterVersionOf, storedValueKey } from "../../../model/state/index.ts"
 import { objectKey } from "../../../model/state/objects/stored-object.ts";
 import { hasSuccessor } from "../../../model/state/releases/orphans.ts";
 import { isRunningMigration } from "../../../model/state/releases/redeploys.ts";
-import { type RenderedCompose, sealedSuffix } from "../render/rendered.ts";
+import { type Prepared, type RenderedCompose, sealedSuffix } from "../render/rendered.ts";
 import { findObstacles } from "./predecessors.ts";
 import type { Desired, SyncProgress } from "./sync-progress.ts";
 import { listReturnedServices, listUndoneServices } from "./undone-services.ts";
@@ -45,6 +45,10 @@ const maxBuiltImages = 200;
 const warningPrefix = "warning: ";
 /** The cluster version from which a release removes its orphans only when it has succeeded. */
 const deferredRemovalMinVersion = 11;
+
+type PreparedServices = Pick<Prepared, "secrets"> & {
+  readonly services: readonly DesiredService[];
+};
 
 export async function syncServices(sync: ServiceSync, project: RenderedCompose): Promise<void> {
   const { progress } = sync;
@@ -99,12 +103,13 @@ async function updateServices(
   const { progress } = sync;
   progress.images = findReusableImages(progress);
   const dryRun = { ...sync, isDryRun: true };
-  const planned = await prepare(dryRun, project, only);
+  const { services: planned } = await prepare(dryRun, project, only);
   refuseSharedFolders(progress, planned);
   const predecessors = await findPredecessors(dryRun, planned);
-  const prepared = sync.isDryRun ? planned : await prepare(sync, project, only);
+  const stored = sync.isDryRun ? { services: planned } : await prepare(sync, project, only);
+  const prepared = stored.services;
   await progress.begin(prepared.filter((each) => progress.needsWrite(each)));
-  const { writes, removed, changes, notices } = await applyServices(sync, prepared, predecessors);
+  const { writes, removed, changes, notices } = await applyServices(sync, stored, predecessors);
   for (const each of prepared) {
     if (writes.includes(each)) progress.complete(each);
     else progress.skip(each);
@@ -142,7 +147,7 @@ async function findPredecessors(
     (old) => (goesWithRelease(old) ? "replaced" : "others"),
   );
   const { obstacles } = await findObstacles(others, (removed) =>
-    applyServices(dryRun, planned, [...replaced, ...removed]),
+    applyServices(dryRun, { services: planned }, [...replaced, ...removed]),
   );
   return [...replaced, ...obstacles];
 }
@@ -228,13 +233,13 @@ async function prepare(
   { client, signal, progress, isDryRun }: ServiceSync,
   project: RenderedCompose,
   only: readonly string[],
-): Promise<readonly DesiredService[]> {
+): Promise<PreparedServices> {
   // The other notes are progress and build output.
   const note = (text: string) => {
     if (text.startsWith(warningPrefix)) progress.warn(text.slice(warningPrefix.length).trim());
   };
   const removeOrphans = progress.listRemovable().some(isService);
-  const { services, images } = await project.prepare(
+  const { services, images, ...staged } = await project.prepare(
     { client, note, signal },
     { only, images: progress.images, isDryRun, removeOrphans },
   );
@@ -242,23 +247,24 @@ async function prepare(
   const digests = new Map(
     project.services.map((each) => [each.spec.name, digestOf(progress, each)]),
   );
-  return services.map((spec) => {
+  const desired = services.map((spec): DesiredService => {
     const { name, mode, schedule, template } = spec;
-    const staged = valueMountsOf(template).filter(({ version }) => version !== undefined);
+    const mounts = valueMountsOf(template).filter(({ version }) => version !== undefined);
     const definition = {
       digest: digests.get(name) ?? "",
       content: fingerprint(spec),
-      values: staged.map(storedValueKey),
+      values: mounts.map(storedValueKey),
       ...(mode.kind === "replicated" && { replicas: mode.replicas }),
       ...(schedule?.isSuspended && { isSuspended: true as const }),
     };
     return { kind: composeKind, name, definition, spec };
   });
+  return { ...staged, services: desired };
 }
 
 async function applyServices(
   sync: ServiceSync,
-  prepared: readonly DesiredService[],
+  { services: prepared, secrets }: PreparedServices,
   predecessors: readonly ResourceName[],
 ) {
   const { client, progress, namespace, signal, isDryRun } = sync;
@@ -272,6 +278,7 @@ async function applyServices(
   const mayMigrate = writes.some((each) => progress.isChanged(each) || !progress.findLive(each));
   const body = {
     services: writes.map((each) => adaptToLive(each, progress)),
+    secrets,
     remove: removed.map(({ name }) => ({ namespace, name })),
     // A concurrent stop, rollback or removal fails the write, and the next attempt respects it.
     versions: readVersions(sync, [...writes, ...removed]),

@@ -1,13 +1,13 @@
 // Finds the unchanged services that a commit deploys again, so that the project moves as a whole.
 
-import { awaitedJobsOf } from "../../../model/spec/index.ts";
+import { awaitedJobsOf, unmountedSecretsOf } from "../../../model/spec/index.ts";
 import { classifyDrift, wasSavedRolledBack } from "../../../model/state/automation/source-drift.ts";
 import {
   composeKind,
   type ResourceName,
 } from "../../../model/state/automation/source-inventory.ts";
 import { findOtherManager } from "../../../model/state/automation/source-overlap.ts";
-import { serviceKeyOf } from "../../../model/state/index.ts";
+import { findStoredValue, lastVersion, serviceKeyOf } from "../../../model/state/index.ts";
 import { objectKey } from "../../../model/state/objects/stored-object.ts";
 import { releasesOf } from "../../../model/state/releases/release.ts";
 import { findLastDeploy } from "../../../model/state/releases/undone-releases.ts";
@@ -81,6 +81,11 @@ function isUndone(progress: SyncProgress, desired: Desired): boolean {
   const service = progress.findLive(desired)?.service;
   const membership = service && findLastDeploy(progress.state, serviceKeyOf(service.spec));
   if (service === undefined || membership === undefined) return false;
+  // A certificate that has gone back shows in no spec.
+  const values = unmountedSecretsOf(service.spec).map((each) =>
+    findStoredValue(progress.state, each),
+  );
+  if (values.some((value) => value && value.current < lastVersion(value))) return true;
   const { release, member } = membership;
   if (release.outcome === "failed" && !member.isDone) return true;
   if (release.outcome !== "rolled_back" && release.cause !== "rollback") return false;

@@ -59,7 +59,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
         files,
       })
     : undefined;
-  const services = (await prepared?.values.store()) ?? [];
+  const { services = [], secrets } = (await prepared?.values.store()) ?? {};
   const adoptions = prepared?.adoptions ?? [];
   // The files may be pipes, which cannot be read twice.
   const projectWith = async (service: string, besides?: string) =>
@@ -98,7 +98,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     .catch(async (error: unknown) => {
       throw files && namespace ? await withRenameHint(session, error, { namespace, files }) : error;
     });
-  show(session, view, () => formatPlan(view, namespace));
+  show(session, view, () => formatPlan(view, namespace, { hasMore: secrets !== undefined }));
   if (files) {
     warnOfOrphans(session, files, view.others);
     await checkWriters(session, services, { files, onlyWarns: true });
@@ -113,7 +113,10 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   const moved = view.services.filter(
     (each) => isHypothetical || isInProject(services[0]?.namespace, each),
   );
-  const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");
+  const isChange =
+    secrets !== undefined ||
+    moved.length > 0 ||
+    view.changes.some(({ action }) => action !== "none");
   if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
 }
 
@@ -126,8 +129,13 @@ async function readProject(session: Session, options: PlanOptions, files: ParseM
 }
 
 /** Formats the plan. Tasks outside `project` are listed separately, as they may move anyway. */
-function formatPlan(view: WhatIfView, project: string | undefined): string {
-  const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
+function formatPlan(
+  view: WhatIfView,
+  project: string | undefined,
+  more: { readonly hasMore: boolean },
+): string {
+  const changes =
+    view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false, more);
   const isOwn = (each: ServiceEntry) => isInProject(project, each);
   // Without a quorum, the line of a fenced volume says that its tasks stop.
   const mayStop = view.undecided !== "" && (view.volumes ?? []).length > 0;

@@ -44,8 +44,15 @@ type PlannedValues = {
   readonly services: ServiceSpec[];
   /** Whether `store` would add a version, or make another one current. */
   readonly hasChanges: boolean;
-  /** Stores the values, except in a dry run, and returns the services with their versions. */
-  store(): Promise<ServiceSpec[]>;
+  /** Stores the values, except in a dry run. */
+  store(): Promise<StagedServices>;
+};
+
+/** The fields of `applyServices` with which the stored versions take effect. */
+export type StagedServices = {
+  readonly services: ServiceSpec[];
+  /** The replaced secrets of certificates and backups, whose versions are in no spec. */
+  readonly secrets?: { name: string; version: number }[];
 };
 
 /**
@@ -61,7 +68,6 @@ export async function planValues(
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueMountsOf(template)).map(storedValueKey),
   );
-  // Secrets of certificates and backups are not staged, because no revision references their versions.
   const unmounted = new Set(manifest.services.flatMap(unmountedSecretsOf).map(storedValueKey));
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
@@ -79,9 +85,11 @@ export async function planValues(
     }));
     await refuseBlankSecrets(context, drafts);
   }
-  const put = (file: Declared, bytes: Buffer, dryRun: boolean) => {
+  const put = (file: Declared, bytes: Buffer, preview?: PutResult) => {
     const { kind, name, labels = {}, isTemplate = false } = file;
-    const isStaged = used.has(storedValueKey(file));
+    // A new secret of a certificate or backup replaces nothing, and the review needs it.
+    const isStaged = used.has(storedValueKey(file)) || Boolean(preview?.before?.version);
+    const dryRun = preview === undefined;
     const data = bytes.toString("base64");
     return context.client.call("putValue", {
       params: { kind, name },
@@ -92,7 +100,7 @@ export async function planValues(
   const versions = new Map<string, number>();
   const writes: { file: Declared; bytes: Buffer; preview: PutResult }[] = [];
   for (const [file, bytes] of contents) {
-    const preview = await put(file, bytes, true);
+    const preview = await put(file, bytes);
     const deployed = findDeployedVersion(context, file, preview, options);
     versions.set(storedValueKey(file), deployed ?? preview.version);
     if (deployed === undefined) writes.push({ file, bytes, preview });
@@ -101,16 +109,21 @@ export async function planValues(
     services: withVersions(manifest, versions),
     hasChanges: writes.some(({ preview }) => preview.version !== preview.before?.version),
     async store() {
+      const replaced: StagedServices["secrets"] = [];
       for (const { file, bytes, preview } of writes) {
-        const result = isDryRun ? preview : await put(file, bytes, false);
+        const result = isDryRun ? preview : await put(file, bytes, preview);
         versions.set(storedValueKey(file), result.version);
         if (result.before === undefined || result.version === result.before.version) continue;
+        if (used.has(storedValueKey(file))) {
+          noteOtherUsers(context, manifest, file, result.before.usedBy);
+          continue;
+        }
         // No service changes, so the output would not mention it otherwise.
-        if (!used.has(storedValueKey(file)))
-          context.note(describeReplacement(manifest, file, isDryRun));
-        else noteOtherUsers(context, manifest, file, result.before.usedBy);
+        context.note(describeReplacement(manifest, file, isDryRun));
+        replaced.push({ name: file.name, version: result.version });
       }
-      return withVersions(manifest, versions);
+      const services = withVersions(manifest, versions);
+      return { services, ...(replaced.length > 0 && { secrets: replaced }) };
     },
   };
 }

@@ -62,6 +62,7 @@ export function admit(
       return (
         firstDenial(command.remove ?? [], (key) => checkService(tenant, key)) ??
         firstDenial(command.rerun ?? [], (key) => checkService(tenant, key)) ??
+        firstDenial(command.values ?? [], (value) => checkValueChange(tenant, value)) ??
         checkTemplateSize(state, command.specs) ??
         firstDenial(
           allocatePorts(

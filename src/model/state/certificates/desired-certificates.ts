@@ -3,7 +3,6 @@ import { certificateSecretsOf } from "../../spec/index.ts";
 import { anyHost, hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import { type ClusterState, compareText, findValueVersion } from "../index.ts";
 import { objectKey, recordsOf } from "../objects/stored-object.ts";
-import { isOpen, noReleases } from "../releases/release.ts";
 import { activeRules, type HostRule } from "../routes/active-rules.ts";
 import { filterRulesOfHost, listWebhookRules } from "../routes/webhook-rules.ts";
 import { findValueSet, type ValueSet } from "../secrets/value-sets.ts";
@@ -82,18 +81,6 @@ export function ingressRules(state: ClusterState): readonly HostRule[] {
     ({ host }) => filterRulesOfHost(rules, host).length === 0,
   );
   return [...rules, ...webhooks];
-}
-
-/**
- * The rules to which unfinished releases would go back. Their certificates must stay, because a
- * release that changes a host may have replaced the secret that held the certificate.
- */
-export function listOldRules({ releases = noReleases }: ClusterState): Iterable<HostRule> {
-  return releases
-    .values()
-    .flatMap((history) => history.filter(isOpen))
-    .flatMap(({ members }) => members)
-    .flatMap(({ previousSettings }) => previousSettings?.ingress ?? []);
 }
 
 function mayOrder(host: string, issuer: string, profile: string): boolean {

@@ -2,12 +2,13 @@
 
 import { groupIndex } from "../../../lib/map-index.ts";
 import { editMap, withEntry, withoutKey } from "../../../lib/persistent-map.ts";
-import { mapValueMounts, valueMountsOf } from "../../spec/index.ts";
+import { mapValueMounts, type ServiceSpec, valueMountsOf } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { amendFinished, hasFinished } from "../finished-work.ts";
+import { isProjectRollback } from "../releases/release-commands.ts";
 import { sameValue } from "../same-value.ts";
-import { pruneStoredValues, withStoredValues } from "../secrets/prune-stored-values.ts";
+import { withStoredValues } from "../secrets/prune-stored-values.ts";
 import {
   recordsWithSecret,
   storageWithSecret,
@@ -18,9 +19,9 @@ import {
   findStoredValue,
   findValueVersion,
   type StoredValue,
-  type StoredValueName,
   storedValueKey,
   type ValueVersion,
+  type VersionReference,
 } from "../secrets/stored-values.ts";
 import { applySpec } from "./apply-services.ts";
 import type { Command } from "./command.ts";
@@ -105,28 +106,18 @@ export function removeValue(
   return rejected(state, "conflict", message);
 }
 
-/**
- * Keeps stored values consistent after any command: rejects references to missing versions, makes a
- * staged version current with its first user, and prunes unneeded versions.
- */
-export function reconcileStoredValues(
+/** Rejects references to missing versions, and makes a staged version current with its deploy. */
+export function activateStoredValues(
   before: ClusterState,
   command: Command,
   applied: ApplyResult,
 ): ApplyResult {
-  if (applied.outcome.kind === "rejected") return applied;
-  const result =
-    command.kind === "put_services" || command.kind === "roll_back_service"
-      ? activateReferencedVersions(before, command, applied.state)
-      : applied;
-  return { ...result, state: pruneStoredValues(before, result.state) };
-}
-
-function activateReferencedVersions(
-  before: ClusterState,
-  command: CommandOf<"put_services" | "roll_back_service">,
-  after: ClusterState,
-): ApplyResult {
+  const { state: after, outcome } = applied;
+  if (outcome.kind === "rejected") return applied;
+  if (command.kind !== "put_services" && command.kind !== "roll_back_service") return applied;
+  const { nowMs } = command;
+  const refuse = (message: string) =>
+    rejected({ ...before, index: after.index }, "not_found", message);
   const keys = new Set(
     command.kind === "put_services" ? command.specs.map(serviceKeyOf) : [command.service],
   );
@@ -135,13 +126,21 @@ function activateReferencedVersions(
   for (const spec of specs) {
     for (const use of valueMountsOf(spec.template)) {
       const { version } = use;
-      if (version === undefined || findValueVersion(state, use)?.body === undefined) {
-        const message = `${serviceKeyOf(spec)} cannot mount ${use.target}. ${describeMissingValue(use)}`;
-        return rejected({ ...before, index: after.index }, "not_found", message);
-      }
+      if (version === undefined || findValueVersion(state, use)?.body === undefined)
+        return refuse(
+          `${serviceKeyOf(spec)} cannot mount ${use.target}. ${describeMissingValue(use)}`,
+        );
       if (version <= (findStoredValue(state, use)?.current ?? 0)) continue;
-      state = setCurrentVersion(state, { ...use, version }, { nowMs: command.nowMs, except: keys });
+      state = setCurrentVersion(state, { ...use, version }, { nowMs, except: keys });
     }
+  }
+  for (const target of command.kind === "put_services" ? (command.values ?? []) : []) {
+    if (findValueVersion(state, target)?.body === undefined)
+      return refuse(describeMissingValue(target));
+    if (target.version > (findStoredValue(state, target)?.current ?? 0))
+      state = setCurrentVersion(state, target, { nowMs, except: keys });
+    else if (isProjectRollback(command))
+      state = restoreVersion(state, target, { namespace: specs[0]?.namespace, nowMs });
   }
   return accepted(state);
 }
@@ -149,21 +148,53 @@ function activateReferencedVersions(
 /** Makes a version current. Each unfinished service that uses another one gets a new revision. */
 function setCurrentVersion(
   state: ClusterState,
-  target: StoredValueName & { readonly version: number },
+  target: VersionReference,
   { nowMs, except }: { readonly nowMs: number; readonly except?: ReadonlySet<string> },
+): ClusterState {
+  return replaceVersion(state, target, (service, spec) => {
+    if (except?.has(serviceKeyOf(spec))) return service;
+    return hasFinished(state, service)
+      ? amendFinished(service, spec)
+      : applySpec(service, spec, { state, nowMs });
+  });
+}
+
+/**
+ * Makes an earlier version current when a project goes back. Those of its services that still have
+ * a later one do not run, and must not start. They lose it too, or a restore would activate it.
+ */
+export function restoreVersion(
+  state: ClusterState,
+  target: VersionReference,
+  { namespace, nowMs }: { readonly namespace: string | undefined; readonly nowMs: number },
+): ClusterState {
+  const key = storedValueKey(target);
+  return replaceVersion(state, target, (service, spec) => {
+    const hasLater = valueMountsOf(service.spec.template).some(
+      (use) => storedValueKey(use) === key && (use.version ?? 0) > target.version,
+    );
+    if (!hasLater) return service;
+    return spec.namespace === namespace || hasFinished(state, service)
+      ? amendFinished(service, spec)
+      : applySpec(service, spec, { state, nowMs });
+  });
+}
+
+/** `update` gets each service that mounts another version, and its spec with this one. */
+function replaceVersion(
+  state: ClusterState,
+  target: VersionReference,
+  update: (service: Service, spec: ServiceSpec) => Service,
 ): ClusterState {
   const { version } = target;
   const value = findStoredValue(state, target);
   if (value === undefined) return state;
   const services = editMap(state.services);
   for (const service of servicesByMountedValue(state.services).get(storedValueKey(target)) ?? []) {
-    const key = serviceKeyOf(service.spec);
-    if (except?.has(key)) continue;
     const spec = mapValueMounts(service.spec, (use) =>
       storedValueKey(use) === storedValueKey(target) ? { ...use, version } : use,
     );
-    if (!hasFinished(state, service)) services.set(key, applySpec(service, spec, { state, nowMs }));
-    else if (!sameValue(spec, service.spec)) services.set(key, amendFinished(service, spec));
+    if (!sameValue(spec, service.spec)) services.set(serviceKeyOf(spec), update(service, spec));
   }
   return withValue({ ...state, services: services.finish() }, { ...value, current: version });
 }

@@ -27,7 +27,7 @@ import { storageCommandSchemas } from "../volumes/storage-codec.ts";
 import { voterCounts } from "../voter-counts.ts";
 import type { Command } from "./command.ts";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "./id-schemas.ts";
-import { valueCommandSchemas } from "./stored-value-codec.ts";
+import { valueCommandSchemas, versionReferenceSchema } from "./stored-value-codec.ts";
 
 /** Plain maps only: msgpackr's records would make the bytes depend on earlier encodings. */
 const packr = new Packr({ useRecords: false });
@@ -207,6 +207,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
     restart: z.array(serviceKeySchema).optional(),
     rerun: z.array(serviceKeySchema).optional(),
     finished: z.array(finishedServiceSchema).optional(),
+    values: z.array(versionReferenceSchema).optional(),
     release: releaseOriginSchema.optional(),
     onlyNew: z.boolean().optional(),
     nowMs: z.number(),

@@ -25,7 +25,12 @@ import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { ReleaseOrigin, ReleaseProgress } from "../releases/release-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
-import type { StoredValueName, ValueBody, VersionFingerprint } from "../secrets/stored-values.ts";
+import type {
+  StoredValueName,
+  ValueBody,
+  VersionFingerprint,
+  VersionReference,
+} from "../secrets/stored-values.ts";
 import type { Task, TaskStop } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import type { VolumeLock } from "../volumes/storage-record.ts";
@@ -117,6 +122,8 @@ export type Command =
       readonly rerun?: readonly ServiceKey[];
       /** The services that a restore creates as finished, and the finished jobs that they await. */
       readonly finished?: readonly FinishedService[];
+      /** Staged versions that become current, or the earlier ones that a rollback restores. */
+      readonly values?: readonly VersionReference[];
       readonly release?: ReleaseOrigin;
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;

@@ -9,6 +9,7 @@ import { markOutdatedRuns } from "../outdated-runs.ts";
 import { recordReleases } from "../releases/record-releases.ts";
 import { checkProtection } from "../replication/protection-rules.ts";
 import { reconcileGroups } from "../replication/reconcile-groups.ts";
+import { pruneStoredValues } from "../secrets/prune-stored-values.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { reconcileAlerts } from "./apply-alerts.ts";
 import { reconcileClaims } from "./apply-claims.ts";
@@ -18,7 +19,7 @@ import { reconcilePodEdits } from "./apply-pod-edits.ts";
 import { reconcileProtection } from "./apply-protection.ts";
 import { reconcileRestores } from "./apply-restores.ts";
 import { reconcileStorage } from "./apply-storage.ts";
-import { reconcileStoredValues } from "./apply-stored-values.ts";
+import { activateStoredValues } from "./apply-stored-values.ts";
 import type { Command } from "./command.ts";
 import { pruneTemplates } from "./prune-templates.ts";
 
@@ -43,9 +44,11 @@ const passes: readonly Pass[] = [
   // Before stored values: a version is kept for as long as a template refers to it.
   reconcileTemplates,
   // A new current version revises the other services that mount it. The passes below read specs.
-  (applied, { before, cause }) => reconcileStoredValues(before, cause, applied),
+  (applied, { before, cause }) => activateStoredValues(before, cause, applied),
   // After stored values, whose revisions are a part of the release. It removes orphans.
   (applied, { before, command }) => recordReleases(before, command, applied),
+  // After releases, whose records keep the versions that going back needs.
+  (applied, { before }) => pruneValues(before, applied),
   // After objects and releases: a service that either removes loses its alerts too.
   (applied, { before, command }) => reconcileAlerts(before, command, applied),
   // After objects and stored values, because it allocates for the services as they leave them.
@@ -85,6 +88,12 @@ function reconcileTemplates(applied: ApplyResult): ApplyResult {
   const { state, outcome } = applied;
   if (outcome.kind === "rejected") return applied;
   return { outcome, state: pruneTemplates(state) };
+}
+
+function pruneValues(before: ClusterState, applied: ApplyResult): ApplyResult {
+  const { state, outcome } = applied;
+  if (outcome.kind === "rejected") return applied;
+  return { outcome, state: pruneStoredValues(before, state) };
 }
 
 function enforceLimits(applied: ApplyResult, { before, command }: Change): ApplyResult {

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { storedValueKinds } from "../../spec/storage/stored-value-spec.ts";
 
 const value = z.object({ kind: z.enum(storedValueKinds), name: z.string().min(1).max(400) });
+export const versionReferenceSchema = value.extend({ version: z.int().positive() });
 const optionalTrue = z.literal(true).optional();
 
 /**

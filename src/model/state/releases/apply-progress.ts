@@ -3,9 +3,12 @@
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { withEntry } from "../../../lib/persistent-map.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { restoreVersion } from "../fsm/apply-stored-values.ts";
+import { listProjectServices } from "./project-services.ts";
 import { completeIfDone, findMembership, isAtRelease, isOpen, releasesOf } from "./release.ts";
 import type { ReleaseFailure, ReleaseProgress } from "./release-commands.ts";
 import type { Release, ReleaseMember } from "./release-record.ts";
+import { listValuesToRestore } from "./replaced-values.ts";
 import { revertRelease } from "./revert-release.ts";
 
 /** Returns undefined if a release has been superseded since the scheduler saw it fail. */
@@ -75,7 +78,11 @@ function failRelease(
     { namespace, reverted, failedService, atMs },
   );
   const outcome = reverted.size > 0 ? "rolled_back" : "failed";
-  return replaceRelease({ ...state, services }, [failure.service], {
+  let next = { ...state, services };
+  const project = listProjectServices(next, namespace).map(({ spec }) => spec);
+  for (const target of reverted.size > 0 ? listValuesToRestore(state, [release], project) : [])
+    next = restoreVersion(next, target, { namespace, nowMs: atMs });
+  return replaceRelease(next, [failure.service], {
     ...release,
     members,
     outcome,

@@ -21,7 +21,15 @@ export function withoutMembers(history: readonly Release[], removed: ReadonlySet
     const hasLostWork = members.length < release.members.length && isOpen(release);
     const isAbandoned = hasLostWork && members.every(({ isDone }) => isDone);
     const outcome = isAbandoned && release.outcome === "active" ? "superseded" : release.outcome;
-    return { ...release, members, outcome };
+    const { formerMembers: known = [] } = release;
+    const deleted = release.members
+      .filter(({ name }) => removed.has(name))
+      .filter(({ name }) => ![...members, ...known].some((each) => each.name === name))
+      .map(({ name, previous }): FormerMember => {
+        return { name, isDeleted: true, ...(previous === undefined && { isNew: true }) };
+      });
+    const former = deleted.length > 0 && { formerMembers: [...known, ...deleted] };
+    return { ...release, members, ...former, outcome };
   });
 }
 

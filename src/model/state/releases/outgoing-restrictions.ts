@@ -14,10 +14,11 @@ import { findMembership, noReleases } from "./release.ts";
 
 /** The rule among `rules` that would serve the requests of `old`, if it lacks a restriction of that. */
 export function findOpenRule(rules: readonly Route[], old: IngressRule): Route | undefined {
-  const rule = rules
+  const matching = rules
     .filter(({ host, path }) => matchesHost(host, old.host) && isWithin(old.path, path))
-    .toSorted((a, b) => a.path.length - b.path.length)
-    .at(-1);
+    .toSorted((a, b) => b.path.length - a.path.length);
+  // As in the proxy, a host's own rules come before those of a wildcard.
+  const rule = matching.find(({ host }) => host === old.host) ?? matching[0];
   const kept = listRestrictions(rule?.options);
   return listRestrictions(old.options).every((name) => kept.includes(name)) ? undefined : rule;
 }

@@ -2,6 +2,7 @@
 
 import { serviceKey } from "../../../lib/index.ts";
 import { isDatabase } from "../../spec/database.ts";
+import { backupSecretsOf } from "../../spec/index.ts";
 import { isJobMode, runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
@@ -23,6 +24,7 @@ import {
 } from "./recorded-settings.ts";
 import { findMembers, findRetained, isHalted, releasesOf, withHalt } from "./release.ts";
 import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";
+import { listValuesToRestore } from "./replaced-values.ts";
 
 export type RollbackRequest = {
   readonly namespace: string;
@@ -115,7 +117,7 @@ function planReturn(
   const removed = new Set(later.flatMap((release) => release.removed ?? []));
   // A service that was created again has none of the revisions of its predecessor.
   const former = Map.groupBy(
-    later.flatMap(({ formerMembers = [] }) => formerMembers),
+    later.flatMap(({ formerMembers = [] }) => formerMembers.filter((each) => !each.isDeleted)),
     ({ name }) => name,
   );
   const live = listProjectServices(state, namespace).map(({ spec }) => spec.name);
@@ -141,9 +143,18 @@ function planReturn(
     const hasFinished = entry?.hasFinished || runsOncePerRevision(step.spec);
     if (service === undefined && hasFinished) finished.push({ namespace, name, atMs: nowMs });
   }
+  const unchanged = listProjectServices(state, namespace)
+    .map(({ spec }) => spec)
+    .filter(({ name }) => !specs.some((spec) => spec.name === name));
+  const project = [...specs, ...unchanged];
+  const ofBackups = new Set(project.flatMap(backupSecretsOf));
+  const values = listValuesToRestore(state, later, project).filter(
+    ({ kind, name }) => kind !== "secret" || !ofBackups.has(name),
+  );
   const command: CommandOf<"put_services"> = {
     kind: "put_services",
     specs,
+    ...(values.length > 0 && { values }),
     ...(finished.length > 0 && { finished }),
     release: { source: target.number, revisions, databases: databases.map(({ name }) => name) },
     expected: Object.fromEntries(

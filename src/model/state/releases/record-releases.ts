@@ -12,7 +12,6 @@ import { withoutServices } from "../fsm/apply-services.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
 import { sameValue } from "../same-value.ts";
-import { pruneStoredValues } from "../secrets/prune-stored-values.ts";
 import { withFormerMembers, withoutMembers } from "./former-members.ts";
 import { orderMigrations } from "./migration-order.ts";
 import { listProjectServices } from "./project-services.ts";
@@ -28,6 +27,7 @@ import {
   releasesOf,
 } from "./release.ts";
 import type { Release, ReleaseMember, Releases } from "./release-record.ts";
+import { listReplacedValues } from "./replaced-values.ts";
 
 export const maxReleases = 20;
 /** Otherwise one stuck service would let a failure undo the deploys of weeks. */
@@ -56,8 +56,7 @@ export function recordReleases(
     command.kind === "put_value" || (command.kind === "put_services" && !command.onlyNew);
   const recorded = isDeploy ? addReleases(before, after, command) : after;
   const state = dropRemovedMembers(before, removeOrphans(before, recorded));
-  // The records keep the stored values that a rollback needs.
-  return state === after ? applied : { outcome, state: pruneStoredValues(after, state) };
+  return { outcome, state };
 }
 
 function addReleases(before: ClusterState, after: ClusterState, command: Deploy): ClusterState {
@@ -137,7 +136,7 @@ export function withReleaseAuthor(
 }
 
 function addRelease(history: readonly Release[], change: Change): readonly Release[] {
-  const { after, command, namespace, changed } = change;
+  const { before, after, command, namespace, changed } = change;
   const { nowMs: atMs } = command;
   const submitted = command.kind === "put_services" ? command.specs : [];
   const names = new Set(
@@ -164,6 +163,11 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
     listMembers(change, [...retried, ...superseded], names),
   );
   const awaits = listActiveMigrations(change);
+  const inherited = superseded
+    .filter((each) => source === undefined && listTakenOver(change, each).length > 0)
+    .flatMap(({ values = [] }) => values);
+  const isSubmitted = submitted.some((spec) => spec.namespace === namespace);
+  const values = isSubmitted ? listReplacedValues(before, after, namespace, inherited) : [];
   const earlier = history.length === 0 ? recordEarlierState(change) : history;
   const release: Release = {
     number: (earlier.at(-1)?.number ?? 0) + 1,
@@ -174,6 +178,7 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
     ...(promotedFrom && { promotedFrom }),
     ...(commit && { commit }),
     members,
+    ...(values.length > 0 && { values }),
     ...(awaits.length > 0 && { awaits }),
     ...(earlier.some(({ outcome }) => outcome === "succeeded") && { hasOldSide: true }),
     outcome: "active",

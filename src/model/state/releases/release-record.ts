@@ -8,6 +8,7 @@ import type {
 } from "../../reasons/release-codes.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { Actor } from "../audit-record.ts";
+import type { VersionReference } from "../secrets/stored-values.ts";
 
 /** A spec without its template, which the service keeps under the revision's number. */
 export type Settings = Omit<ServiceSpec, "template">;
@@ -40,18 +41,27 @@ export type ReleaseMember = {
   readonly precedes?: MigrationScope;
 };
 
-/** The entry of a service that this or a later release has removed. */
+/** The entry of a service that has been removed since. */
 export type FormerMember = {
   readonly name: string;
   /** The project lacked it before this release. */
   readonly isNew?: true;
   /** This release was to remove it. */
   readonly isRemoved?: true;
+  /** A command such as `down` has removed it, which no rollback undoes. It has no specs. */
+  readonly isDeleted?: true;
   /** Its specs before and after the release, if their templates were still retained. */
   readonly previous?: ServiceSpec;
   readonly spec?: ServiceSpec;
   /** `previous` had completed its work, and does not run again when it returns. */
   readonly hasFinished?: true;
+};
+
+/** A secret or config whose current version a release has changed. */
+export type ReplacedValue = VersionReference & {
+  readonly previous: number;
+  /** A route of the project had `previous` as its certificate or key. */
+  readonly isCertificate?: true;
 };
 
 export type Release = {
@@ -68,10 +78,12 @@ export type Release = {
   readonly promotedFrom?: string;
   readonly by?: Actor;
   readonly commit?: string;
-  /** Sorted by name. A service that is removed later loses its entry, as it loses its revisions. */
+  /** Sorted by name. */
   readonly members: readonly ReleaseMember[];
-  /** The entries that `members` has lost to the removals of releases. */
+  /** The entries that `members` has lost, since the revisions of a service go with it. */
   readonly formerMembers?: readonly FormerMember[];
+  /** Oldest first, beginning with those of the releases that it has taken over. */
+  readonly values?: readonly ReplacedValue[];
   /** Only in the records of 0.6, which lack the specs: the first few services that it removed. */
   readonly removed?: readonly string[];
   /** The runs of migrations that were active when it began. */

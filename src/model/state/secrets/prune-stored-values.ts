@@ -67,6 +67,10 @@ const releaseReferences = indexReferences<readonly Release[]>((history) =>
       ...listFormerSpecs([release]).flatMap((spec) =>
         serviceValueReferences(spec, [spec.template]),
       ),
+      // Templates keep the mounted versions for as long as a rollback can use them.
+      ...(release.values ?? [])
+        .filter(({ isCertificate }) => isCertificate || isOpen(release))
+        .map((value) => ({ ...value, version: value.previous })),
       ...release.members.flatMap(({ previousSettings: old }) => {
         // Only a failure restores the settings of backups.
         const volumes = isOpen(release) ? old?.volumes : undefined;

@@ -44,12 +44,14 @@ export type ValueVersion = {
 /** Without a version, refers to the current one. */
 export type ValueReference = StoredValueName & { readonly version?: number | undefined };
 
+export type VersionReference = StoredValueName & { readonly version: number };
+
 /** A config, secret or registry credential. */
 export type StoredValue = StoredValueName & {
   readonly labels: Readonly<Record<string, string>>;
   /**
-   * The version that services get, or 0 for none. A later version is staged until a service refers
-   * to it.
+   * The version that services get, or 0 for none. A later version is staged until a deploy uses
+   * it, and again when that deploy has gone back.
    */
   readonly current: number;
   /** In ascending order. */

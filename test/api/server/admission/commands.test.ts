@@ -63,6 +63,12 @@ t.test("each command on a namespace's resources is refused to another namespace"
     putSecret("shop_key"),
     { kind: "remove_value", value: { kind: "login", name: "shop@registry.test" } },
     { kind: "put_services", specs: [], remove: [service], nowMs: 0 },
+    {
+      kind: "put_services",
+      specs: [],
+      values: [{ kind: "secret", name: "shop_key", version: 2 }],
+      nowMs: 0,
+    },
     { kind: "remove_services", services: [service] },
     { kind: "roll_back_service", service, nowMs: 0 },
     { kind: "steer_service", service, action: "stop", nowMs: 0 },

@@ -34,7 +34,7 @@ for (const kind of ["secret", "config"] as const) {
         files,
         isDryRun: false,
       });
-      await submit({ kind: "put_services", specs: await values.store(), nowMs: 0 });
+      await submit({ kind: "put_services", specs: (await values.store()).services, nowMs: 0 });
       return notes.join("");
     };
     t.match(await up(""), "shop_pw is empty", "the first version may be blank");

@@ -1,100 +1,19 @@
 // Releases restore whole specs and removed services: the real compiler, state machine and scheduler.
 
 import t from "tap";
+import { releaseViews } from "../../../../src/api/views/release-view.ts";
 import { imageUses } from "../../../../src/features/images/image-uses.ts";
-import { assert, nodeId, serviceKey } from "../../../../src/lib/index.ts";
+import { assert, nodeId } from "../../../../src/lib/index.ts";
 import { defaultBackup } from "../../../../src/model/spec/storage/protection-defaults.ts";
 import { apply } from "../../../../src/model/state/fsm/apply.ts";
-import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
-import { type Command, pinValueVersions, templateOf } from "../../../../src/model/state/index.ts";
+import { templateOf } from "../../../../src/model/state/index.ts";
 import { measureNamespace } from "../../../../src/model/state/limits/state-size.ts";
 import { planRollback } from "../../../../src/model/state/releases/plan-rollback.ts";
-import { isHalted, releasesOf } from "../../../../src/model/state/releases/release.ts";
+import { releasesOf } from "../../../../src/model/state/releases/release.ts";
 import { listUnresolvedReleases } from "../../../../src/model/state/releases/undone-releases.ts";
 import { describeService } from "../../../../src/proxy/discovery/describe-services.ts";
 import { planRoutes } from "../../../../src/proxy/index.ts";
-import { parseValid } from "../../../compose/parse.ts";
-import { FakeCluster } from "../../../scheduler/fake-cluster.ts";
-
-/** Each service is its image, and may have more keys after a space. */
-type File = Readonly<Record<string, string>>;
-
-const keyOf = (name: string) => serviceKey("shop", name);
-const route = (path = "/", more = "") =>
-  `x-ingress: [{host: shop.test, path: ${path}, port: 80, ${more}}]`;
-const data = 'volumes: ["data:/data"]';
-
-/** The tag `bad` fails, and `slow` never becomes ready. */
-class Shop extends FakeCluster {
-  constructor(...files: readonly File[]) {
-    super(["n1", "n2"], {
-      behaviourOf: (image, task) => {
-        if (image.endsWith(":bad")) return task.run === undefined ? "crashes" : "fails";
-        if (image.endsWith(":slow")) return "hangs";
-        return task.run === undefined && !image.startsWith("seed") ? "serves" : "completes";
-      },
-    });
-    for (const file of files) this.up(file);
-  }
-
-  /** As `up --remove-orphans`. */
-  toCommand(file: File, namespace = "shop"): Command {
-    const lines = Object.entries(file).map(([name, text]) => {
-      const [image, ...keys] = text.split(" ");
-      return `  ${name}: {image: "${image}", ${keys.join(" ")}}`;
-    });
-    const rest = "volumes: {data: {}}\nsecrets: {key: {file: ./key}}";
-    const { services } = parseValid(`name: ${namespace}\nservices:\n${lines.join("\n")}\n${rest}`);
-    const specs = services.map((spec) => pinValueVersions(this.state, spec));
-    const remove = [...this.state.services]
-      .filter(([, { spec }]) => spec.namespace === namespace)
-      .filter(([, { spec }]) => !specs.some(({ name }) => name === spec.name))
-      .map(([key]) => key);
-    return { kind: "put_services", specs, remove, nowMs: this.now };
-  }
-
-  up(file: File, ms = 50_000): void {
-    this.submit(this.toCommand(file));
-    this.run(ms, undefined, 1_000);
-    this.state = decodeState(encodeState(this.state)).state;
-  }
-
-  rollBack(to?: number): void {
-    const plan = planRollback(this.state, { namespace: "shop", to, nowMs: this.now });
-    assert(plan.kind === "ready" && plan.command !== undefined, JSON.stringify(plan));
-    this.submit(plan.command);
-    this.run(20_000, undefined, 1_000);
-  }
-
-  spec(name: string) {
-    return this.state.services.get(keyOf(name))?.spec;
-  }
-
-  /** The specs of the services that run, or that hold an address. */
-  get specs() {
-    const all = [...this.state.services.values()].map(({ spec }) => spec);
-    const present = all.filter((spec) => !isHalted(spec) || spec.ingress[0] || spec.ports[0]);
-    return Object.fromEntries(present.map((spec) => [spec.name, spec]));
-  }
-
-  get release() {
-    return releasesOf(this.state, "shop").at(-1);
-  }
-
-  get exceptions() {
-    const members = this.release?.members.filter(({ exception }) => exception) ?? [];
-    return members.map(({ name, exception }) => `${name}: ${exception}`);
-  }
-
-  taskIds(name: string) {
-    return this.running(keyOf(name)).map(({ id }) => id);
-  }
-
-  countStarts(name: string): number {
-    const created = this.commands.flatMap(({ create }) => create);
-    return created.filter(({ service }) => service === keyOf(name)).length;
-  }
-}
+import { data, type File, keyOf, route, Shop } from "./shop.ts";
 
 const first = {
   web: `web:1 ${route("/", "allow: [10.0.0.0/8]")}, scale: 2`,
@@ -340,8 +259,9 @@ const ownAdmin = `x-ingress: ["shop.test:80", {host: shop.test, path: /admin, po
 function listOpenImages(shop: Shop): readonly string[] {
   const { state, observations } = shop;
   const { hostRoutes } = planRoutes({ state, observations, self: nodeId("n1") });
-  const found = hostRoutes.find(({ path }) => path === "/admin") ?? hostRoutes[0];
-  if (found === undefined || found.options?.allow) return [];
+  const own = hostRoutes.filter(({ host }) => host === "shop.test");
+  const found = own.find(({ path }) => path === "/admin") ?? own[0];
+  if (found === undefined || found.options?.allow || found.options?.forwardAuth) return [];
   return shop.running(found.backend.service).map((task) => templateOf(state, task)?.image ?? "");
 }
 
@@ -349,6 +269,10 @@ function listOpenImages(shop: Shop): readonly string[] {
 const restricted: Record<string, File> = {
   "its own route": { web: `web:2 ${ownAdmin}` },
   "its only route": { web: `web:2 ${route("/", office)}` },
+  "an authenticator": {
+    web: `web:2 ${route("/", "forward_auth: http://auth:80/check")}`,
+    auth: "auth:1",
+  },
   "another service's route": { web: site("2"), gate: `gate:1 ${route("/admin", office)}` },
 };
 for (const [name, file] of Object.entries(restricted)) {
@@ -379,6 +303,30 @@ for (const [name, file] of Object.entries(restricted)) {
     });
   }
 }
+
+t.test("a wildcard's restriction does not stand in for that of an outgoing version", async (t) => {
+  const shop = new Shop({ web: `web:2 ${ownAdmin}` });
+  shop.submit(
+    shop.toCommand({
+      web: `web:3 ${ownAdmin.replace("host: shop", 'host: "*').replace(".test,", '.test",')}`,
+    }),
+  );
+  t.strictSame(listOpenImages(shop), []);
+});
+
+t.test("history keeps a service that was deleted, and no rollback returns it", async (t) => {
+  const shop = new Shop({ web: "web:1", api: "api:1" }, { web: "web:2", api: "api:2" });
+  shop.submit({ kind: "remove_services", services: [keyOf("api")] });
+  const names = releaseViews(shop.state, "shop").map(({ services }) =>
+    services.map(({ name }) => name),
+  );
+  t.strictSame(names, [
+    ["web", "api"],
+    ["web", "api"],
+  ]);
+  shop.rollBack();
+  t.strictSame([shop.spec("web")?.template.image, shop.spec("api")], ["web:1", undefined]);
+});
 
 t.test("a version that stays keeps the restricted route of one that goes back", async (t) => {
   const pause = "deploy: {update_config: {failure_action: pause}}";

@@ -88,14 +88,14 @@ export async function renderCompose(outer: RenderContext): Promise<RenderedCompo
       await checkTargetCluster(deploy, manifest.context);
       const built = await buildChangedImages(deploy, sealed, options);
       const { builds: _built, ...rest } = sealed;
-      const specs = await uploadDependencies(
+      const stored = await uploadDependencies(
         deploy,
         { ...rest, services: built.services },
         options,
       );
-      await checkWriters(deploy, specs, options);
-      await checkExternalVolumes(deploy, specs);
-      return { services: specs, images: built.images };
+      await checkWriters(deploy, stored.services, options);
+      await checkExternalVolumes(deploy, stored.services);
+      return { ...stored, images: built.images };
     },
   };
 }
