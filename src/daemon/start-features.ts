@@ -77,6 +77,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     workload,
     prestart,
     readTerminationLog,
+    findFiles,
     forKubernetes,
   } = startWorkloadFeatures(context, events, replication, savedLogs.prestart, ports.prestart);
   const certificates = startCertificates(context, secrets, hasCertificates);
@@ -169,6 +170,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     findPlatformImages: images.findPlatformImages,
     readImageUser: images.readUser,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
+    findFiles,
     forKubernetes,
     metrics,
     explainScaling,
@@ -274,6 +276,7 @@ function startWorkloadFeatures(
     workload,
     prestart,
     readTerminationLog,
+    findFiles: takeover.findFiles,
     forKubernetes: { ...values, apiCertificate },
   };
 }

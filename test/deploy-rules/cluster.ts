@@ -120,9 +120,10 @@ export async function startCluster(host: Host, rules = maxClusterVersion) {
   });
 
   const deps = { ...context, ...forKubernetes, ...secrets };
+  const takeover = startTakeover(context);
   const handlers = {
     ...startServices(context, {
-      ...{ facts, pending, pinImage: images.pin },
+      ...{ facts, pending, pinImage: images.pin, findFiles: takeover.findFiles },
       change: submit,
       hasQueuedChanges: () => false,
       checkStorageSupport: async () => ({ repositories: {} }),
@@ -130,7 +131,7 @@ export async function startCluster(host: Host, rules = maxClusterVersion) {
     }).handlers,
     ...bindHandlers(clusterHandlers, { ...deps, listAlerts: () => [] } as never),
     ...bindHandlers(nodeHandlers, deps as never),
-    ...startTakeover(context).handlers,
+    ...takeover.handlers,
     ...{ ...secrets.handlers, ...images.handlers, ...volumes.handlers },
     ...bindHandlers(backupHandlers, deps),
     ...bindHandlers(certificateBackupHandlers, deps as never),

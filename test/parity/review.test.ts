@@ -10,6 +10,7 @@ type Options = { readonly isDryRun?: boolean; readonly isReversed?: boolean };
 
 const topics = {
   "left behind": /leaves the data of volume default_data\S* behind on n\d/,
+  "starts empty": /would start without its data: .* in volume default_data\S* on n\d/,
   "direct I/O":
     /default\/web writes to the pool .* n1 has 6\.[\d.]+, .*--innodb-flush-method=fsync/,
   split: /\/srv\/data is split/,
@@ -87,6 +88,12 @@ const onlyWarns: Difference = {
   doc: "docs/kubernetes/storage.md#copies-snapshots-and-backups",
 };
 
+const hasNewClaim: Difference = {
+  expected: ["left behind"],
+  reason: "a new claim may be bound to a volume with data later",
+  doc: "docs/how-to/persistent-volumes.md#change-a-mount",
+};
+
 for (const [variant, options] of Object.entries({
   "a deploy": {},
   "a dry run": { isDryRun: true },
@@ -94,12 +101,13 @@ for (const [variant, options] of Object.entries({
 })) {
   testParity([
     {
-      situation: `${variant} warns when a renamed volume leaves data behind`,
+      situation: `${variant} is refused when a renamed volume leaves data behind`,
       run: async (web) => {
         await web.deploy({ volume: "data" });
         return await review(web, { volume: "other" }, options);
       },
-      expected: ["left behind"],
+      expected: { refused: ["starts empty"] },
+      differences: { Deployment: hasNewClaim, StatefulSet: hasNewClaim },
     },
     {
       situation: `${variant} names the nodes that cannot hold a replicated volume`,
@@ -191,7 +199,17 @@ testParity([
       web.run();
       return await review(web, { volume: "other" });
     },
-    expected: ["left behind"],
+    expected: { refused: ["starts empty"] },
+    differences: { Deployment: hasNewClaim, StatefulSet: hasNewClaim },
+  },
+  {
+    situation: "a database that loses its mount is refused",
+    run: async (web) => {
+      const image = "redis:8";
+      await web.deploy({ image, volume: "data" });
+      return await review(web, { image });
+    },
+    expected: { refused: ["starts empty"] },
   },
   {
     situation: "a rollback to a revision without the volume leaves data behind",

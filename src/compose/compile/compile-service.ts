@@ -1,10 +1,10 @@
 // Compiles one Compose service into a service spec.
 
 import type { ExpansionBudget } from "../../lib/expansion-budget.ts";
-import { forceImageLabel } from "../../model/spec/database.ts";
 import { builtImageName } from "../../model/spec/images/build-spec.ts";
 import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
 import { neverPulls, refreshAfterMs } from "../../model/spec/images/pull-policy.ts";
+import { overrideLabels } from "../../model/spec/overrides.ts";
 import { serviceNameRule, servicePattern } from "../../model/spec/service-name.ts";
 import { forwardsToReplicas } from "../../model/spec/service-queries.ts";
 import type {
@@ -122,7 +122,7 @@ export function compileService(
   const spec: ServiceSpec = {
     namespace: context.namespace,
     name,
-    labels: compileLabels(deploy, diagnostics, forceImageLabel),
+    labels: compileLabels(deploy, diagnostics, overrideLabels),
     mode,
     ...compileAutoscale(section, { mode, template }),
     ...(schedule !== undefined && !isJobOff && { schedule }),

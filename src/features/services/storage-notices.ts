@@ -1,15 +1,10 @@
-// Collects the warnings about abandoned and split storage that a deploy prints.
+// Collects the warnings about unbound and split storage that a deploy prints.
 
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { isInScope } from "../../model/state/namespace-scope.ts";
-import {
-  abandonedDataNotices,
-  detachedDataNotices,
-  renamedWhileDownNotices,
-  unboundDataNotices,
-} from "./abandoned-data.ts";
+import { detachedDataNotices, unboundDataNotices } from "./anonymous-volumes.ts";
 import { pinnedStorageNotices } from "./protection/pinned-storage.ts";
 import { splitStorageNotices } from "./split-storage.ts";
 
@@ -18,23 +13,19 @@ type Options = {
   readonly removed?: readonly ServiceSpec[];
   /** The namespaces that the caller may see. Undefined: all. */
   readonly within?: readonly string[] | undefined;
-  /** The specs are not a whole project, so a service that is absent was not renamed. */
-  readonly isPartial?: boolean | undefined;
 };
 
 /** The warnings about storage for a deploy of `specs`. */
 export function collectStorageNotices(
   facts: Pick<ClusterFacts, "state" | "observations">,
   specs: readonly ServiceSpec[],
-  { removed = [], within, isPartial }: Options,
+  { removed = [], within }: Options,
 ): string[] {
   const changed = new Set([...specs, ...removed].map(serviceKeyOf));
   const others = [...facts.state.services]
     .filter(([key, { spec }]) => !changed.has(key) && isInScope(within, spec.namespace))
     .map(([, { spec }]) => spec);
   return [
-    ...abandonedDataNotices(facts.state, specs, removed),
-    ...(isPartial ? [] : renamedWhileDownNotices(facts.state, specs)),
     ...specs.flatMap((spec) => unboundDataNotices(facts.state, spec)),
     ...splitStorageNotices(facts, specs, others),
   ];

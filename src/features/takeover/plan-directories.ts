@@ -182,7 +182,7 @@ function planGroup(project: TakeoverProject, group: Group): Partial<Directories>
     : {};
 }
 
-function useOnRequest(project: TakeoverProject, group: Group): Directories {
+function useOnRequest(project: TakeoverProject, group: Group): Partial<Directories> {
   const { clientHost, deployed } = project;
   const { path, source } = group.root;
   if (clientHost === undefined) {
@@ -192,13 +192,11 @@ function useOnRequest(project: TakeoverProject, group: Group): Directories {
     );
   }
   const volume = findSyncedVolume(project, group);
-  const plan = useInPlace(project, group, clientHost, source);
-  if (volume === undefined) return plan;
   const user = deployed.find(({ template }) =>
-    mountsOf(template).some((each) => each.source === volume),
+    mountsOf(template).some((each) => volume !== undefined && each.source === volume),
   );
   if (user !== undefined) throw inUseError(path, `the volume ${volume}`, user);
-  return { ...plan, warnings: [...plan.warnings, leftBehind(path, `the volume ${volume}`)] };
+  return useInPlace(project, group, clientHost, source);
 }
 
 function useInPlace(
@@ -206,7 +204,7 @@ function useInPlace(
   group: Group,
   host: SurveyedNode,
   rootSource: string,
-): Directories {
+): Partial<Directories> {
   const { root, members } = group;
   const node = host.node.name;
   const obstacle = findObstacle(project, group, host, rootSource);
@@ -244,10 +242,7 @@ function changeAliases(project: TakeoverProject, { members }: Group, desired: re
       name: desired.find((each) => each.path === path)?.source,
     }))
     .filter(({ from, name }) => from !== name);
-  return {
-    aliases,
-    warnings: aliases.flatMap(({ path, from }) => (from ? leftBehind(path, from) : [])),
-  };
+  return { aliases };
 }
 
 /** Why the users of a directory cannot be bound to a node, as a clause. */
@@ -348,10 +343,6 @@ function hasOneTask(spec: ServiceSpec): boolean {
 
 function mountsHostPath({ template }: ServiceSpec, source: string): boolean {
   return mountsOf(template).some((mount) => isWithin(source, hostPathOf(mount) ?? ""));
-}
-
-function leftBehind(path: string, storage: string): string {
-  return `${path} no longer maps to ${storage}. Existing data remains there`;
 }
 
 function inUseError(path: string, storage: string, { namespace, name }: ServiceSpec): ApiError {

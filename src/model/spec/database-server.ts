@@ -1,12 +1,10 @@
 // Reads a database's version and data directory from its spec.
 
-import { forceImageLabel, keepsDatabase } from "./database.ts";
+import { keepsDatabase } from "./database.ts";
 import { repositoryOf, withoutPin } from "./images/image-reference.ts";
+import { forceImageLabel } from "./overrides.ts";
 import { containersOf } from "./pod.ts";
 import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
-
-/** Stands for {@link forceImageLabel} on a Kubernetes workload, whose labels cannot hold an image's name. */
-export const forceImageAnnotation = "skein.internal/force-image";
 
 type DatabaseVersion = {
   readonly product: string;
@@ -53,19 +51,6 @@ export function findDatabaseContainer(template: TaskTemplate): TaskTemplate | un
     (each) => each.role !== "init" && keepsDatabase(each.template),
   );
   return (servers.find(({ role }) => role === "main") ?? servers[0])?.template;
-}
-
-export function isImageForced({ labels }: ServiceSpec, image: string): boolean {
-  return labels[forceImageLabel] === withoutPin(image);
-}
-
-/** Says how to override a refusal of the image. */
-export function describeOverride({ owner }: ServiceSpec, image: string): string {
-  const name = withoutPin(image);
-  const setting = owner
-    ? `give the ${owner.kind} the annotation \`${forceImageAnnotation}: ${name}\``
-    : `add \`${forceImageLabel}: ${name}\` to its \`deploy.labels\``;
-  return `To start it on these files anyway, ${setting}.`;
 }
 
 /** Sets the label that overrides the checks of the spec's database image. */

@@ -7,9 +7,6 @@ import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 type Container = ReturnType<typeof containersOf>[number]["template"];
 
-/** A service label. Its value is a database's image that may start on the data without any check. */
-export const forceImageLabel = "skein.force-image";
-
 const products =
   "postgres(?:ql)?|postgis|patroni|spilo|pgautoupgrade|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
 const variants =

@@ -62,4 +62,35 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
     t.match(await deploy("blog", "./new:/var/lib/postgresql", "--sync ."), { status: 0 });
     t.match(await inside(`cat ${data}/rows`), "kept");
   });
+
+  await t.test("between volumes and folders in place, with renames and down", async (t) => {
+    const up = (service: string, source: string | undefined, more = {}) => {
+      const volumes = source === undefined ? [] : [`${source}:/var/lib/postgresql`];
+      const db = { ...shortTimeouts, image: "postgres:18", restart: "always", volumes, ...more };
+      const project = { name: "wiki", services: { [service]: db }, volumes: { data: {} } };
+      writeFileSync(join(folder, "compose.yaml"), JSON.stringify(project));
+      return cluster.type("skein up --remove-orphans --yes", {});
+    };
+    async function change(service: string, source: string) {
+      const { status, output } = await up(service, source);
+      t.match({ status, output }, { status: 1, output: "would start without its data" }, source);
+      const [, stop] = /`(skein stop \S+)`/.exec(output) ?? [];
+      if (stop !== undefined) await cluster.must(stop);
+      await cluster.must(/deploy again: (.*)/.exec(output)?.[1] ?? "false");
+      t.match(await up(service, source), { status: 0 });
+      t.match(await cluster.must(`skein exec ${service} cat ${data}/rows`), "kept");
+    }
+    t.match(await up("db", "data"), { status: 0 });
+    await fill();
+    mkdirSync(join(folder, "first"));
+    writeFileSync(join(folder, "first/.gitkeep"), "");
+    await change("db", "./first");
+    await cluster.must("skein down --yes");
+    await change("postgres", "./second");
+
+    const { output } = await up("postgres", undefined);
+    t.match(output, /are in \S+\/second on n1, which it does not mount/);
+    const labels = [/`(skein.leave-data: .*?)`/.exec(output)?.[1]?.replace(": ", "=")];
+    t.match(await up("postgres", undefined, { deploy: { labels } }), { status: 0 });
+  });
 });

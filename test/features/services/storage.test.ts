@@ -323,38 +323,6 @@ t.test("the sharers of a writable file start on one node, and leave it together"
 });
 
 t.test(
-  "a renamed volume or path leaves its data behind with a warning, also after down",
-  async (t) => {
-    for (const [before, after] of [
-      ["data", "other"],
-      ["./data", "./db"],
-    ] as const) {
-      const { up, down, notices } = setUp(t);
-      up({ db: using(before) });
-      for (const step of [() => undefined, down]) {
-        step();
-        t.strictSame(notices({ db: using(before) }), []);
-        matchWhole(t, notices({ db: using(after) }), [
-          /leaves the data of volume shop_data\S* behind on [abc]\./,
-        ]);
-      }
-    }
-  },
-);
-
-t.test("anonymous volumes that a mount or a rename leaves behind get a warning", async (t) => {
-  const { up, down, notices, recordAnonymous } = setUp(t, ["a"]);
-  const db = { image: "db:1" };
-  up({ db });
-  recordAnonymous();
-  t.strictSame(notices({ db, second: db }), []);
-  matchWhole(t, notices({ db: using("data") }), [/volume shop_data at \/data.*volume f00 behind/]);
-  matchWhole(t, notices({ postgres: db }), [/^shop\/postgres .*volume f00 behind/]);
-  down();
-  matchWhole(t, notices({ postgres: db }), [/anonymous volumes of shop\/db stays unused on a/]);
-});
-
-t.test(
   "a second writer outside the file is refused if it is a successor, else warned of",
   async (t) => {
     const { up, compile, session, notes } = setUp(t);
@@ -487,29 +455,6 @@ t.test("a change to blue-green updates is refused if it would lose a volume", as
   t.equal(await review({ ...db, tmpfs: ["/data"] }), undefined, "with a tmpfs in its place");
   down();
   t.equal(await review(db), undefined, "after the service was removed");
-});
-
-t.test("a service that is renamed with its volume after down is warned of", async (t) => {
-  const { up, down, notices } = setUp(t, ["a"]);
-  up({ db: using("data"), cache: using("fixed") });
-  down();
-  const cache = using("fixed");
-  matchWhole(t, notices({ pg: using("other"), cache }), [
-    /shop_data stays unused on a. If shop.db was/,
-  ]);
-  t.strictSame(notices({ pg: using("data"), cache }), []);
-  t.strictSame(notices({ web: { image: "web:1" }, cache }), []);
-});
-
-t.test("a one-off task and its dependencies are not taken for a rename", async (t) => {
-  const { up, down, notices, recordAnonymous, world, compile } = setUp(t, ["a"]);
-  up({ db: { image: "db:1" } });
-  recordAnonymous();
-  down();
-  const job = { image: "db:1", deploy: { mode: "replicated-job" } };
-  t.strictSame(notices({ job }), []);
-  const { specs } = compile({ job, cache: { image: "cache:1" } });
-  t.strictSame(collectStorageNotices(world, specs, { isPartial: true }), []);
 });
 
 t.test(

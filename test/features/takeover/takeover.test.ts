@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, renameSync, truncateSync } from "node:fs";
+import { existsSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { DeployContext } from "../../../src/api/client/deploy-context.ts";
@@ -14,10 +14,10 @@ import { listKeptStorage } from "../../../src/features/services/kept-storage.ts"
 import { refuseSharedDirectory } from "../../../src/features/takeover/check-promotion.ts";
 import { type Inventory, takeInventory } from "../../../src/features/takeover/inventory.ts";
 import { takeoverHandlers } from "../../../src/features/takeover/io/takeover-handlers.ts";
-import { Cell, nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
-import type { Command, Observations, Task } from "../../../src/model/state/index.ts";
+import type { Command, Observations } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
@@ -465,30 +465,3 @@ t.test("an unlabelled volume of a task is not unattached", async (t) => {
   );
   t.strictSame(found?.unattached, [anonymous]);
 });
-
-for (const isDown of [false, true]) {
-  const when = isDown ? "after down" : "while its service runs";
-  t.test(`an empty folder cannot replace one in place that has files, ${when}`, async (t) => {
-    const { folder, state, submit, up, down } = setUp(t);
-    const moved = { app: { volumes: ["./moved:/data"] } };
-    writeFiles(folder, { "data/rows": "kept" });
-    await up(withData);
-    const service = serviceKey("shop", "app");
-    const task = { id: taskId("t1"), service, slot: 1, revision: 1, nodeId: nodeId("n1") };
-    const tasks = new Map([[task.id, { ...task, desired: "running" } as Task]]);
-    state.set({ ...state.get(), tasks });
-    const claims = [{ name: join(folder, "data"), hasData: true }];
-    await submit({ kind: "claim_storage", taskId: task.id, claims });
-    if (isDown) await down();
-
-    const refusal =
-      /would start without its data: .* still in \S+\/data on n1, and not in \.\/moved/;
-    await t.rejects(up(moved), refusal);
-    await t.rejects(up(moved, { role: "admin" }), refusal, "also from another computer");
-    const isDryRun = true;
-    await t.resolves(up({ app: { volumes: ["./moved:/data", "./data:/old"] } }, { isDryRun }));
-    await t.resolves(up({ app: { volumes: ["./moved:/other"] } }, { isDryRun }));
-    renameSync(join(folder, "data"), join(folder, "moved"));
-    t.equal((await up(moved)).sources, "HERE/moved");
-  });
-}

@@ -10,6 +10,8 @@ import type { StorageState } from "../volume-store.ts";
 import { findMount, networkTypes } from "./mount-table.ts";
 
 const stableTypes = /^(?:ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|overlay|tmpfs)$/;
+/** What a new filesystem has, or a checkout of a directory whose content Git ignores. */
+const placeholders = ["lost+found", ".gitkeep", ".gitignore", ".keep"];
 const onNetwork: StorageState = { shareId: networkShareId };
 
 let bootId: Promise<string> | undefined;
@@ -70,7 +72,7 @@ async function inspect(path: string): Promise<Result> {
 }
 
 async function isEmptyDirectory(path: string): Promise<boolean> {
-  for await (const { name } of await opendir(path)) if (name !== "lost+found") return false;
+  for await (const { name } of await opendir(path)) if (!placeholders.includes(name)) return false;
   return true;
 }
 

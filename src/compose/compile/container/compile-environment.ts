@@ -1,6 +1,6 @@
 // Compiles a container's environment variables and labels.
 
-import { forceImageLabel } from "../../../model/spec/database.ts";
+import { overrideLabels } from "../../../model/spec/overrides.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { readEnvFile } from "../../load/env-file.ts";
 import { type FileContext, readReferencedFile } from "../../load/referenced-file.ts";
@@ -114,18 +114,18 @@ export function compileLabelFiles(
 export function compileLabels(
   section: Section | undefined,
   diagnostics: Diagnostics,
-  /** A reserved label that users may set here. */
-  allowed?: string,
+  /** The reserved labels that users may set here. */
+  allowed: readonly string[] = [],
 ): Readonly<Record<string, string>> {
   const labels = new Map<string, string>();
   for (const [key, { text, position }] of section?.pairs("labels") ?? []) {
-    if (key === forceImageLabel && key !== allowed) {
+    if (overrideLabels.includes(key) && !allowed.includes(key)) {
       diagnostics.problem(
         position,
         `the label \`${key}\` has no effect here`,
         "move it to `deploy.labels`",
       );
-    } else if (key === "" || (key.startsWith("skein.") && key !== allowed)) {
+    } else if (key === "" || (key.startsWith("skein.") && !allowed.includes(key))) {
       const message =
         key === "" ? "a label needs a name" : `the label \`${excerpt(key)}\` is reserved`;
       diagnostics.problem(position, message, "use a name that does not start with `skein.`");

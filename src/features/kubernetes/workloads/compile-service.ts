@@ -3,8 +3,7 @@
 import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
 import { serviceKey } from "../../../lib/index.ts";
 import { hashText } from "../../../lib/text-hash.ts";
-import { forceImageLabel } from "../../../model/spec/database.ts";
-import { forceImageAnnotation } from "../../../model/spec/database-server.ts";
+import { overrideLabels, toAnnotation } from "../../../model/spec/overrides.ts";
 import type { Labels } from "../../../model/spec/pods/label-selector.ts";
 import type { PodCount } from "../../../model/spec/pods/pod-update-spec.ts";
 import type { SandboxSpec } from "../../../model/spec/pods/sandbox-spec.ts";
@@ -81,13 +80,16 @@ export async function compileService(
     checkPodSecurity(pod);
     checkPodRanges(pod);
   }
-  const forcedImage = owner.metadata?.annotations?.[forceImageAnnotation];
+  const overrides = overrideLabels.flatMap((label) => {
+    const value = owner.metadata?.annotations?.[toAnnotation(label)];
+    return value === undefined ? [] : [[label, value] as const];
+  });
   const formerRoutes = keepsTemplate && current.spec.formerRoutes;
   const base: ServiceSpec = {
     namespace,
     name: current?.spec.name ?? chooseServiceName(view.state, owner),
     owner: { kind: owner.kind, name: nameOf(owner), uid },
-    labels: forcedImage === undefined ? {} : { [forceImageLabel]: forcedImage },
+    labels: Object.fromEntries(overrides),
     template: known ?? compilePod(pod, { source: JSON.stringify(source), naming }),
     ports: [],
     ...(keepsTemplate && current.spec.keepsPortsOpen && { keepsPortsOpen: true }),

@@ -8,9 +8,8 @@ import { jobHandlers } from "../job-handlers.ts";
 import { type KeepClaims, namespaceHandlers } from "../namespace-handlers.ts";
 import { ownerHandlers } from "../owner-handlers.ts";
 import { planHandlers } from "../plan-handlers.ts";
-import type { ProtectionDeps } from "../protection/review.ts";
 import { releaseHandlers } from "../release-handlers.ts";
-import { createDeployReview } from "../review/deploy-review.ts";
+import { createDeployReview, type ReviewDeps } from "../review/deploy-review.ts";
 import { rolloutHandlers } from "../rollout-handlers.ts";
 import { serviceHandlers } from "../service-handlers.ts";
 import { taskHandlers } from "../task-handlers.ts";
@@ -25,7 +24,7 @@ export function startServices(
     ApplyDeps,
     "facts" | "change" | "hasQueuedChanges" | "pinImage" | "findPlatformImages"
   > &
-    Pick<ProtectionDeps, "checkStorageSupport"> &
+    Pick<ReviewDeps, "checkStorageSupport" | "findFiles"> &
     Pick<Scheduling, "pending"> & { readonly keepClaims: KeepClaims },
 ) {
   const { state, observations, runtime, clock } = context;

@@ -1,13 +1,9 @@
 // Refuses an image whose tag is older than that of the last one on a database's files. The node
 // makes the checks that need the files or the image: see `check-database-files.ts`.
 
-import {
-  compareFileFormats,
-  describeOverride,
-  isImageForced,
-  parseDatabaseVersion,
-} from "../../../model/spec/database-server.ts";
+import { compareFileFormats, parseDatabaseVersion } from "../../../model/spec/database-server.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
+import { describeOverride, isImageForced } from "../../../model/spec/overrides.ts";
 import { findRestoreOfService } from "../../../model/state/backups/restores.ts";
 import {
   type DatabaseData,

@@ -5,11 +5,12 @@ import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
-import { findBlueGreenConflict, findMovedFolder } from "../abandoned-data.ts";
+import { findBlueGreenConflict } from "../anonymous-volumes.ts";
 import { foreignOwnerNotices } from "../foreign-owners.ts";
 import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
 import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
+import { type FindFiles, reviewAbandonedData } from "./abandoned-data.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import {
   isRollback,
@@ -21,15 +22,18 @@ import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
 import { reviewStopFirst } from "./review-stop-first.ts";
 
+export type ReviewDeps = ProtectionDeps & { readonly findFiles: FindFiles };
+
 type Reviewer = (
   change: ProposedChange,
-  deps: ProtectionDeps,
+  deps: ReviewDeps,
   options: Abortable,
 ) => readonly Finding[] | Promise<readonly Finding[]>;
 
 const reviewers: readonly Reviewer[] = [
   reviewPlatforms,
   reviewDatabases,
+  reviewBlueGreen,
   reviewAbandonedData,
   reviewStorage,
   reviewStores,
@@ -43,7 +47,7 @@ const reviewers: readonly Reviewer[] = [
   reviewNewDefaults,
 ];
 
-export function createDeployReview(deps: ProtectionDeps): DeployReview {
+export function createDeployReview(deps: ReviewDeps): DeployReview {
   return async (state, commands, options) => {
     const { observations } = deps.facts();
     const change = proposeChange({ state, observations }, commands, options);
@@ -97,21 +101,15 @@ function listRemoved({ before, commands }: ProposedChange): readonly ServiceSpec
     .flatMap((key) => before.services.get(key)?.spec ?? []);
 }
 
-function reviewAbandonedData(change: ProposedChange): readonly Finding[] {
-  const { before, specs } = change;
-  const deploy = { specs, removed: listRemoved(change) };
-  return specs
-    .map((spec) => findBlueGreenConflict(before, spec) ?? findMovedFolder(before, spec, deploy))
-    .filter((finding) => finding !== undefined);
+function reviewBlueGreen({ before, specs }: ProposedChange): readonly Finding[] {
+  return specs.flatMap((spec) => findBlueGreenConflict(before, spec) ?? []);
 }
 
 function reviewStorage(change: ProposedChange): readonly Finding[] {
-  const { before, commands, after, observations, specs, within } = change;
-  const puts = commands.filter((command) => command.kind === "put_services");
-  const isWholeProject = puts.some(({ onlyNew }) => !onlyNew);
+  const { before, after, observations, specs, within } = change;
   // The new specs are compared with the old services and data, but mount the claims that they bring.
   const state = { ...before, ...(after.objects && { objects: after.objects }) };
-  const options = { removed: listRemoved(change), within, isPartial: !isWholeProject };
+  const options = { removed: listRemoved(change), within };
   return toWarnings(collectStorageNotices({ state, observations }, specs, options));
 }
 

@@ -3,7 +3,7 @@
 
 import { containerLabels, type RuntimeErrorCode } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { CodedError, splitServiceKey } from "../../../lib/index.ts";
+import { type Abortable, CodedError, splitServiceKey } from "../../../lib/index.ts";
 import { writtenStorage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
@@ -15,6 +15,8 @@ export function startTakeover(context: NodeContext) {
   const peers = serveTakeover(context, context.runtime);
   return {
     handlers: bindHandlers(takeoverHandlers, { ...context, peers }),
+    findFiles: async (sources: readonly string[], options: Abortable) =>
+      await (await import("./survey.ts")).findFiles({ ...context, peers }, sources, options),
     prestart: refuseBesideCompose(context),
   };
 }

@@ -93,6 +93,18 @@ export async function surveyAndPlan(
   return { ...plan, warnings: [...plan.warnings, warning] };
 }
 
+/** Asks the nodes which of these volumes and host paths have files. */
+export async function findFiles(deps: SurveyDeps, sources: readonly string[], options: Abortable) {
+  const query = { project: "", sources: [...new Set(sources)] };
+  const { hosts } = await collectInventories(deps, () => query, { ...options, isUpdate: false });
+  return new Map(
+    hosts.map(({ node, storage }) => [
+      node.id,
+      storage.filter(({ isEmpty }) => !isEmpty).map(({ name }) => name),
+    ]),
+  );
+}
+
 async function collectInventories(
   { self, state, observations, peers, clock }: SurveyDeps,
   queryFor: (node: ClusterNode) => InventoryQuery,

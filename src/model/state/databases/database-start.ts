@@ -1,7 +1,7 @@
 // Finds the starts of a database for which its node has to check the files first.
 
 import type { TaskId } from "../../../lib/index.ts";
-import { isImageForced } from "../../spec/database-server.ts";
+import { isImageForced } from "../../spec/overrides.ts";
 import { isExemptFromUpdate } from "../../spec/pods/pod-update.ts";
 import type { ServiceSpec, TaskTemplate } from "../../spec/service-spec.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";

@@ -33,6 +33,7 @@ import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksByService, tasksOf } from "../task-indexes.ts";
 import { writtenStorage } from "../volumes/storage-mounts.ts";
+import { withFormerUses, withoutInheritedUses } from "../volumes/storage-uses.ts";
 import { dueAfterChange, needsNewRun, runsAfterChange } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
@@ -95,9 +96,12 @@ export function putServices(
   const orphans = (remove ?? [])
     .flatMap((key) => (services.has(key) ? [] : (state.services.get(key) ?? [])))
     .filter(({ spec }) => hasReleases && !onlyNew && isReleased(spec));
-  if (orphans.length === 0) return accepted(startReruns({ ...removal.state, services }, command));
+  const next = withoutInheritedUses(removal.state, allocated);
+  if (orphans.length === 0) return accepted(startReruns({ ...next, services }, command));
   const kept = keepOrphans(state, services, { specs: allocated, orphans, nowMs });
-  return accepted(startReruns(withoutServices({ ...state, services: kept }, []), command));
+  return accepted(
+    startReruns(withoutServices({ ...next, tasks: state.tasks, services: kept }, []), command),
+  );
 }
 
 /** A service that an API object owns is replaced only through that object, and no other is. */
@@ -238,7 +242,7 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
     const stopsBefore = recordStopOrder(state, task);
     tasks.set(task.id, { ...orphan, ...(stopsBefore && { stopsBefore }) });
   }
-  return { ...state, services: services.finish(), tasks: tasks.finish() };
+  return { ...withFormerUses(state, keys), services: services.finish(), tasks: tasks.finish() };
 }
 
 /** For all tasks of a service together, since a snapshot repeats the text for each. */

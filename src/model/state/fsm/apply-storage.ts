@@ -36,7 +36,6 @@ import type { StorageCommand } from "../volumes/storage-commands.ts";
 import {
   allStorageMounts,
   isExternalVolume,
-  listFolderTargets,
   perNodeSlot,
   type StorageMount,
   storageOfTask,
@@ -106,8 +105,6 @@ function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">):
   return accepted(withServiceStorage(next, [task.service]));
 }
 
-const maxTargets = 100;
-
 /** The record after a valid claim. */
 export function applyClaim(
   state: ClusterState,
@@ -153,17 +150,7 @@ export function applyClaim(
     before === undefined
       ? [...record.locations, location]
       : record.locations.map((each) => (each === before ? location : each));
-  const isLocalFolder =
-    mount.kind === "synced" || storageOf(state).get(name)?.aliases !== undefined;
-  const mounts = isLocalFolder
-    ? storageOfTask(state, task).filter((each) => each.name === name)
-    : [];
-  const targets = [...new Set([...(record.targets ?? []), ...listFolderTargets(mounts)])];
-  return {
-    ...record,
-    ...(targets.length > 0 && { targets: targets.slice(-maxTargets) }),
-    locations,
-  };
+  return { ...record, locations };
 }
 
 function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): ApplyResult {

@@ -193,14 +193,6 @@ export function isLocalVolume({ kind, slot, isShared }: StorageMount): boolean {
   return (kind === "volume" || kind === "synced") && slot !== perNodeSlot && !isShared;
 }
 
-/** Where a local folder is written. A configuration file stays one, even if its program rewrites it. */
-export function listFolderTargets(mounts: readonly StorageMount[]): readonly string[] {
-  return mounts
-    .filter(({ kind, isWritten }) => (kind === "synced" || kind === "path") && isWritten)
-    .filter(({ isRoaming, spec }) => !(isRoaming && spec?.delivery?.isFile))
-    .flatMap(({ spec }) => spec?.target ?? []);
-}
-
 /** The slots that a service fills from scratch. A service without tasks still needs its first. */
 export function slotCount(spec: ServiceSpec): number {
   const { mode } = spec;

@@ -32,12 +32,24 @@ export type StorageRecord = {
   readonly isFromCompose?: true;
   /** For a host path, the relative mount sources that map to it, such as `./data`. */
   readonly aliases?: readonly { readonly namespace: string; readonly path: string }[];
-  /** For a folder that is synced or used in place, where its writers have mounted it. They may be removed by now. */
-  readonly targets?: readonly string[];
+  /** How removed services have last used it, until others take their place. */
+  readonly formerUses?: readonly StorageUse[];
   /** The copies, snapshots and backups that were last declared. */
   readonly protection?: Protection;
   /** Empty before the first use, and for a volume that all nodes share. */
   readonly locations: readonly StorageLocation[];
+};
+
+/** A path in a service's container at which it writes to some storage. */
+export type StorageUse = {
+  /** The name of the storage record. */
+  readonly name: string;
+  readonly service: ServiceKey;
+  /** Without its pin. */
+  readonly image: string;
+  readonly target: string;
+  /** The storage has the files of the service's database. */
+  readonly isDatabase: boolean;
 };
 
 export const lossCauses = ["missing", "node_removed", "restored"] as const;

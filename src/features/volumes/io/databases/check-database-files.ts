@@ -7,7 +7,6 @@ import type { Abortable } from "../../../../lib/index.ts";
 import {
   compareFileFormats,
   type DatabaseImage,
-  describeOverride,
   findDataPath,
   findDeclaredDataPath,
   parseDatabaseVersion,
@@ -15,6 +14,7 @@ import {
 } from "../../../../model/spec/database-server.ts";
 import { listVariants } from "../../../../model/spec/images/platform-images.ts";
 import { containersOf, withoutPin } from "../../../../model/spec/index.ts";
+import { describeOverride, listLeftData } from "../../../../model/spec/overrides.ts";
 import { findRestoreOfService } from "../../../../model/state/backups/restores.ts";
 import { isKeptByOther } from "../../../../model/state/databases/database-data.ts";
 import type { DatabaseStart } from "../../../../model/state/databases/database-start.ts";
@@ -156,7 +156,8 @@ async function findOtherFiles(
     const isSearched = volume.isAnonymous
       ? !volume.isDetached && (major !== undefined || previous !== undefined)
       : searchesOwnVolume && volume.storage === data.mount.name;
-    if (isSearched) places.push(...(await searchVolume(volume)));
+    const isLeft = listLeftData(facts.spec).includes(volume.name ?? "");
+    if (isSearched && !isLeft) places.push(...(await searchVolume(volume)));
   }
   // A new volume for a new major version is how a dump gets loaded.
   return (await readPlaces(facts, places, options)).filter(
