@@ -184,7 +184,9 @@ export function describeHaltedRollout(
     const { failedService, skipsRun } = state.services.get(key)?.revisions?.at(-1) ?? {};
     if (failedService !== undefined)
       return `the update was rolled back with its release: ${failedService} failed`;
-    return `the update was rolled back: ${skipsRun ? "its run" : "new tasks"} failed`;
+    const hasNotRun = state.services.get(key)?.revisions?.at(-2)?.hasNotRun;
+    const cause = hasNotRun ? "no new task could start" : "new tasks failed";
+    return `the update was rolled back: ${skipsRun ? "its run failed" : cause}`;
   }
   if (rollout !== "paused") return "";
   const resumeCommand = `skein rollout resume ${key}`;

@@ -113,11 +113,7 @@ export async function describeFailedTasks(
     mayHaveOutput && !hasNeverStarted
       ? `; for their output: skein logs ${namespace}/${name} --since 1h`
       : "";
-  // A start that has not failed in any container was refused by the check of a database's files.
-  const isRefused =
-    hasNeverStarted &&
-    failures.some(({ reason }) => reason === "StartFailed") &&
-    failures.every(({ failure }) => failure === undefined);
+  const isRefused = failures.some(({ failure }) => failure?.reason === "data_unusable");
   const cause = isRefused
     ? "the check of its files refused the new version, so the old container keeps running"
     : "new tasks failed";

@@ -25,6 +25,8 @@ export type FailureDescription = {
   readonly pastPredicate?: string;
   /** Why the container did not start, if that is the failure. */
   readonly startError?: string;
+  /** The check of a database's files has refused the version before it got a task. */
+  readonly isRefused?: boolean;
   readonly remedy: string;
   readonly actions?: readonly SuggestedAction[];
 };
@@ -229,6 +231,7 @@ function describeStartFailure(
   return {
     reason: "start_failed",
     startError,
+    isRefused: reason === "data_unusable",
     predicate: () => `cannot start${where}: ${startError}`,
     pastPredicate: `could not start${where}: ${startError}`,
     remedy: toSentence(remedy),

@@ -27,5 +27,6 @@ export function describeOnce(
 
 export function formatPastFailure(failure: FailureDescription | undefined): string {
   if (failure === undefined) return "its new tasks failed";
+  if (failure.isRefused) return `the check of its files refused it: ${failure.startError}`;
   return `a new task ${failure.pastPredicate ?? failure.predicate(1)}`;
 }

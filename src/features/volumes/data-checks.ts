@@ -9,6 +9,7 @@ import {
   type ReadableCell,
   startController,
 } from "../../lib/index.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import {
   type DatabaseStart,
   findPendingStart,
@@ -40,7 +41,7 @@ type Options = {
     start: DatabaseStart,
     options: Abortable,
   ) => Promise<FilesProblem | undefined>;
-  readonly recordRefusal?: (start: DatabaseStart, message: string) => void;
+  readonly recordRefusal?: (start: DatabaseStart, failure: TaskFailure) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -90,7 +91,8 @@ async function check(
   const problem = await checkFiles(start, options);
   if (problem === undefined) return passed;
   const refused = { ...passed, refusal: problem.summary.slice(0, maxReasonLength) };
+  const message = `${problem.summary}. ${problem.remedy}`;
   if (!earlier.some((each) => sameValue(each, refused)))
-    recordRefusal?.(start, `${problem.summary}. ${problem.remedy}`);
+    recordRefusal?.(start, { reason: "data_unusable", message, details: problem });
   return refused;
 }

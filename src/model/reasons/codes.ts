@@ -23,6 +23,7 @@ export const failureCodes = {
   deadline_exceeded: "The pod was stopped because it ran longer than its deadline.",
   port_in_use: "A host port is taken.",
   no_space: "The container cannot start because a disk is full.",
+  data_unusable: "The new version of a database cannot use its files, and was not started.",
   start_failed: "The container cannot start for another reason.",
   unknown,
 } as const;

@@ -53,6 +53,8 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
       return `The port ${ports.join(", ") || mask} of this machine is taken.`;
     case "no_space":
       return `${subject} cannot be started: no space left on device`;
+    case "data_unusable":
+      return `The new version cannot use the files of the database: ${summary}`;
     case "start_failed":
       return `${subject} cannot be started: ${summary}`;
     case "unknown":

@@ -153,10 +153,12 @@ t.test("a refusal of a database's files is not reported as failed tasks", async 
     const session = sessionWith({ ...responses, "/v1/events": [{ ...failures, events }] });
     return awaitRollout(session, ["web"]);
   };
-  await t.rejects(run([failure("task/shop/web.1", "The files are of version 16.")]), {
+  const message = "The files are of version 16.";
+  const event = failure("task/shop/web.1", message);
+  await t.rejects(run([event]), { message: /rolled back: new tasks failed/ });
+  await t.rejects(run([{ ...event, failure: { reason: "data_unusable", message, details: {} } }]), {
     message: /rolled back: the check of its files refused .*\n {2}The files are of version 16\.$/,
   });
-  await t.rejects(run(failures.events), { message: /rolled back: new tasks failed/ });
 });
 
 t.test("rollout status accepts kubectl's names, and also waits for dependencies", async (t) => {

@@ -6,6 +6,7 @@ import t from "tap";
 import { GuideHosts } from "../guide-hosts.ts";
 import { shortTimeouts } from "../one-node.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
+import { until } from "../until.ts";
 
 const skip = testHostsUnavailable() ?? false;
 const timeout = 900_000;
@@ -46,6 +47,11 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
     const refused = await deploy("shop", "data:/var/lib/postgresql");
     t.match(refused, { status: 1, output: /its files are in .* of the anonymous volume/ });
     t.equal(await listContainers(), before);
+    t.match(refused.output, "the check of its files refused the new version");
+    await until("status names the cause", async () => {
+      const { output } = await cluster.type("skein status", {});
+      return /the check of its files\s+refused it/.test(output);
+    });
     await move(refused.output, "shop");
     t.match(await deploy("shop", "data:/var/lib/postgresql"), { status: 0 });
     t.match(await inside(`cat ${data}/rows`), "kept");

@@ -31,7 +31,7 @@ t.test("a check waits for the image, and a refusal is recorded once and retried"
     state: new Cell(cluster.state),
     observations,
     checkFiles: async () => (hasMoved ? undefined : { summary: "Wrong", remedy: "Move them." }),
-    recordRefusal: (_start, message) => events.push(message),
+    recordRefusal: (_start, { reason, message }) => events.push(`${reason}: ${message}`),
     clock,
     logger: silentLogger,
   });
@@ -45,7 +45,7 @@ t.test("a check waits for the image, and a refusal is recorded once and retried"
   t.strictSame([await after(1), await after(10_000)], [["Wrong"], ["Wrong"]]);
   hasMoved = true;
   t.strictSame(await after(10_000), ["passed"]);
-  t.strictSame(events, ["Wrong. Move them."]);
+  t.strictSame(events, ["data_unusable: Wrong. Move them."]);
 });
 
 t.test("a node does not repeat a claim that the rules of 0.6 record otherwise", async (t) => {

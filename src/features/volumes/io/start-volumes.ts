@@ -73,13 +73,14 @@ export function startVolumes(
     runVolumes({
       ...context,
       recordEvent,
-      recordRefusal: ({ task, revision }, message) =>
+      recordRefusal: ({ task, revision }, failure) =>
         events.note({
           reason: "StartFailed",
           object: taskEventFields(state.get(), task.id).object,
           revision,
           node: nodeName(state.get(), self),
-          message,
+          message: failure.message,
+          failure,
         }),
       ...others,
       catchUp: (options) => raft.barrier(options),

@@ -1,6 +1,7 @@
 import type { LocalImageInfo } from "../../../agent/runtime/image-store.ts";
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
+import type { TaskFailure } from "../../../model/reasons/schemas.ts";
 import type { DatabaseStart } from "../../../model/state/databases/database-start.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
@@ -30,7 +31,7 @@ export type VolumeDeps = Pick<
   /** Records an event about a volume or directory. */
   readonly recordEvent: (reason: EventDraft["reason"], volume: string, message: string) => void;
   /** Records why a database's update was refused. */
-  readonly recordRefusal?: (start: DatabaseStart, message: string) => void;
+  readonly recordRefusal?: (start: DatabaseStart, failure: TaskFailure) => void;
   /** Finds an image of a spec in this node's engine. */
   readonly findImage?: (image: string, options: Abortable) => Promise<LocalImageInfo | undefined>;
   /** Called before a copy or import replaces a volume's files. */
