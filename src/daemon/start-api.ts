@@ -97,7 +97,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
       pinImage,
       findPlatformImages,
       checkStorageSupport,
-      findFiles: started.findFiles,
+      ...started.dataInspection,
       keepClaims: async (...args): Promise<void> => {
         const { keepClaims } = await import("../features/kubernetes/io/keep-claims.ts");
         await keepClaims({ ...context, ...forKubernetes }, ...args);

@@ -170,7 +170,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     findPlatformImages: images.findPlatformImages,
     readImageUser: images.readUser,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
-    findFiles,
+    dataInspection: { findFiles, checkSuccessor: volumes.checkSuccessor },
     forKubernetes,
     metrics,
     explainScaling,

@@ -124,6 +124,7 @@ export async function startCluster(host: Host, rules = maxClusterVersion) {
   const handlers = {
     ...startServices(context, {
       ...{ facts, pending, pinImage: images.pin, findFiles: takeover.findFiles },
+      checkSuccessor: volumes.checkSuccessor,
       change: submit,
       hasQueuedChanges: () => false,
       checkStorageSupport: async () => ({ repositories: {} }),

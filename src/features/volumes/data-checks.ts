@@ -1,5 +1,6 @@
 // Checks the files of this node's databases for their pending updates, while the old tasks run.
 
+import { z } from "zod";
 import {
   type Abortable,
   Cell,
@@ -10,10 +11,13 @@ import {
   startController,
 } from "../../lib/index.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
+import { serviceSpecSchema } from "../../model/spec/service-spec.ts";
 import {
   type DatabaseStart,
   findPendingStart,
+  findSuccessorStart,
 } from "../../model/state/databases/database-start.ts";
+import { taskIdSchema } from "../../model/state/fsm/id-schemas.ts";
 import {
   type ClusterState,
   type DataCheck,
@@ -26,6 +30,7 @@ import {
   type Task,
   tasksOnNode,
 } from "../../model/state/index.ts";
+import { type RpcHost, serveUnary, unaryProtocol } from "../../transport/index.ts";
 import { onChange } from "./storage-controllers.ts";
 
 /** The update of a pod waits, and goes on once the user has moved the files. */
@@ -71,6 +76,22 @@ export function startDataChecks(options: Options) {
     logger,
   });
   return { dataChecks, [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose]() };
+}
+
+const successorProtocol = unaryProtocol({
+  id: "/skein/database-successor/1",
+  request: z.object({ taskId: taskIdSchema, spec: serviceSpecSchema }),
+  response: z.object({ summary: z.string(), remedy: z.string() }).nullable(),
+  timeoutMs: 20_000,
+});
+
+/** Checks a task's files for a service that is not deployed yet, since its deploy stops the task. */
+export function serveSuccessorChecks(host: RpcHost & Pick<Options, "state" | "checkFiles">) {
+  return serveUnary(host, successorProtocol, async ({ taskId, spec }, options) => {
+    const task = host.state.get().tasks.get(taskId);
+    const start = task && findSuccessorStart(host.state.get(), task, spec);
+    return (start && (await host.checkFiles(start, options))) ?? null;
+  });
 }
 
 function hasNewImages({ self, state, observations }: Options, task: Task): boolean {

@@ -3,10 +3,10 @@
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
+import { until } from "../../until.ts";
 import { GuideHosts } from "../guide-hosts.ts";
 import { shortTimeouts } from "../one-node.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
-import { until } from "../until.ts";
 
 const skip = testHostsUnavailable() ?? false;
 const timeout = 900_000;
@@ -93,6 +93,14 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
     await change("db", "./first");
     await cluster.must("skein down --yes");
     await change("postgres", "./second");
+
+    await cluster.must(
+      `echo '${dockerfile.replaceAll("18", "19")}' | docker build -q -t postgres:19 -`,
+    );
+    const running = await cluster.must("docker ps -q --filter name=postgres");
+    const upgraded = await up("db", "./second", { image: "postgres:19" });
+    t.match(upgraded, { status: 1, output: /has PostgreSQL 19, but .* are of version 18/ });
+    t.equal(await cluster.must("docker ps -q --filter name=postgres"), running);
 
     const { output } = await up("postgres", undefined);
     t.match(output, /are in \S+\/second on n1, which it does not mount/);

@@ -10,9 +10,11 @@ import { DeployGate } from "../../../src/node/consensus/deploy-gate.ts";
 export function createDeployGate(
   facts: ProtectionDeps["facts"],
   checkStorageSupport: ProtectionDeps["checkStorageSupport"] = async () => ({ repositories: {} }),
-  findFiles: ReviewDeps["findFiles"] = async () => new Map(),
+  nodes: Partial<Pick<ReviewDeps, "findFiles" | "checkSuccessor">> = {},
 ): DeployGate {
   const gate = new DeployGate({ get: () => facts().state });
-  gate.attach(createDeployReview({ facts, checkStorageSupport, findFiles, clock: systemClock }));
+  const silent = { findFiles: async () => new Map(), checkSuccessor: async () => null };
+  const deps = { facts, checkStorageSupport, clock: systemClock, ...silent, ...nodes };
+  gate.attach(createDeployReview(deps));
   return gate;
 }

@@ -48,12 +48,9 @@ export class DeployedProject {
   }
 
   async review(command: Command) {
-    const gate = createDeployGate(
-      () => this.cluster as never,
-      undefined,
-      async (sources) =>
-        new Map(this.isNodeSilent ? [] : [[node, sources.filter((each) => this.disk.has(each))]]),
-    );
+    const findFiles = async (sources: readonly string[]) =>
+      new Map(this.isNodeSilent ? [] : [[node, sources.filter((each) => this.disk.has(each))]]);
+    const gate = createDeployGate(() => this.cluster as never, undefined, { findFiles });
     return await gate.preview([command], { author: "local", signal: new AbortController().signal });
   }
 

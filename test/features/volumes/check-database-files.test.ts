@@ -6,14 +6,19 @@ import { dirname, join } from "node:path";
 import t, { type Test } from "tap";
 import type { LocalImageInfo } from "../../../src/agent/runtime/image-store.ts";
 import type { Volume } from "../../../src/agent/runtime/index.ts";
+import { serveSuccessorChecks } from "../../../src/features/volumes/data-checks.ts";
 import { checkDatabaseFiles } from "../../../src/features/volumes/io/databases/check-database-files.ts";
-import { assert, Cell, type ServiceKey, serviceKey } from "../../../src/lib/index.ts";
+import { assert, Cell, type ServiceKey, serviceKey, silentLogger } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import {
+  type DatabaseStart,
   findPendingStart,
   findUnrecordedStart,
 } from "../../../src/model/state/databases/database-start.ts";
+import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { toObjects, toServices, Workload } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
+import { createDeployGate } from "../services/deploy-gate.ts";
 
 const data = "/var/lib/postgresql/data";
 const parent = "/var/lib/postgresql";
@@ -70,14 +75,7 @@ class Node {
   async submit(version: Version): Promise<void> {
     const { image, target = data, subpath, pgdata, volume = "data", initImage } = version;
     const { api, cluster, kind } = this.db;
-    if (kind === "Compose") {
-      const mount = { type: "volume", source: volume, target, volume: { subpath } };
-      const service = { volumes: [mount], environment: pgdata && { PGDATA: pgdata } };
-      const written = toServices({ image, volume, service, deploy: version.deploy ?? {} });
-      const specs = written.map((spec) => ({ ...spec, name: this.#name }));
-      const remove = this.#orphans;
-      return cluster.submit({ kind: "put_services", specs, remove, nowMs: cluster.now });
-    }
+    if (kind === "Compose") return cluster.submit(this.#toCommand(version));
     const env = pgdata && [{ name: "PGDATA", value: pgdata }];
     const container = {
       volumeMounts: [{ name: "data", mountPath: target, subPath: subpath }],
@@ -85,6 +83,34 @@ class Node {
     };
     const pod = initImage ? { initContainers: [{ name: "init", image: initImage }] } : {};
     await api.apply(...toObjects(kind, { image, volume, container, pod }));
+  }
+
+  #toCommand({ image, target = data, subpath, pgdata, volume = "data", deploy = {} }: Version) {
+    const mount = { type: "volume", source: volume, target, volume: { subpath } };
+    const service = { volumes: [mount], environment: pgdata && { PGDATA: pgdata } };
+    const written = toServices({ image, volume, service, deploy });
+    const specs = written.map((spec) => ({ ...spec, name: this.#name }));
+    return {
+      kind: "put_services",
+      specs,
+      remove: this.#orphans,
+      nowMs: this.db.cluster.now,
+    } as const;
+  }
+
+  /** Returns the review's refusal of a deploy. */
+  async review(version: Version): Promise<string | undefined> {
+    const { cluster } = this.db;
+    const [self] = cluster.running(this.db.key).map(({ nodeId }) => nodeId);
+    assert(self, "the database has a task");
+    const checkSuccessor = serveSuccessorChecks({
+      ...{ self, network: createMemoryNetwork().join(self), clock: systemClock },
+      ...{ state: new Cell(cluster.state), logger: silentLogger },
+      checkFiles: (start) => this.#checkFiles(start),
+    });
+    const gate = createDeployGate(() => cluster as never, undefined, { checkSuccessor });
+    const caller = { author: "local", signal: new AbortController().signal };
+    return (await gate.preview([this.#toCommand(version)], caller)).refusal?.message;
   }
 
   /** Deploys a version, and returns the name of its volume. */
@@ -117,15 +143,20 @@ class Node {
     const { state } = cluster;
     const start = findPendingStart(state, task) ?? findUnrecordedStart(state, task.id);
     if (start === undefined) return "not checked";
+    const problem = await this.#checkFiles(start);
+    return problem === undefined ? "passes" : `${problem.summary}. ${problem.remedy}`;
+  }
+
+  async #checkFiles(start: DatabaseStart) {
+    const { cluster } = this.db;
     const base = this.isBlind ? join(this.#directory, "hidden") : this.#directory;
     const deps = {
-      state: new Cell(state),
+      state: new Cell(cluster.state),
       observations: new Cell(cluster.observations),
       store: { find: async (name: string) => ({ mountpoint: join(base, name) }) as Volume },
       findImage: async (image: string) => images[image] as LocalImageInfo | undefined,
     };
-    const problem = await checkDatabaseFiles(deps, start, new AbortController());
-    return problem === undefined ? "passes" : `${problem.summary}. ${problem.remedy}`;
+    return await checkDatabaseFiles(deps, start, new AbortController());
   }
 
   /** Gives the next version another name. */
@@ -261,6 +292,8 @@ for (const [situation, before, files, next, verdict] of rows) {
         node.write(await node.run(before), files);
         if (variant === "after down") await node.remove();
         if (variant === "renamed") node.rename({ removesOrphans: true });
+        if (variant === "renamed")
+          t.match((await node.review(next)) ?? "passes", verdict, "before its predecessor stops");
         await node.submit(next);
         t.match(await node.check(), verdict, `${kind}, ${variant}`);
       }

@@ -1,6 +1,7 @@
 // Refuses an image whose tag is older than that of the last one on a database's files. The node
 // makes the checks that need the files or the image: see `check-database-files.ts`.
 
+import type { Abortable, NodeId, TaskId } from "../../../lib/index.ts";
 import { compareFileFormats, parseDatabaseVersion } from "../../../model/spec/database-server.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { describeOverride, isImageForced } from "../../../model/spec/overrides.ts";
@@ -13,6 +14,7 @@ import {
   listLocations,
 } from "../../../model/state/databases/database-data.ts";
 import type { DatabaseUse } from "../../../model/state/databases/database-record.ts";
+import { findSuccessorStart } from "../../../model/state/databases/database-start.ts";
 import { describeDowngrade } from "../../../model/state/databases/format-restore.ts";
 import { listDueRestorePoints } from "../../../model/state/databases/restore-points.ts";
 import {
@@ -23,11 +25,19 @@ import {
   type Task,
   tasksOf,
 } from "../../../model/state/index.ts";
+import { hasSuccessor } from "../../../model/state/releases/orphans.ts";
 import { slotCount, slotsWithData } from "../../../model/state/volumes/storage-mounts.ts";
 import { mayHaveRun } from "../../../scheduler/index.ts";
-import type { ProposedChange } from "./proposed-change.ts";
+import { listRemoved, type ProposedChange } from "./proposed-change.ts";
 
 type Change = Pick<ProposedChange, "before" | "after" | "observations" | "specs" | "commands">;
+
+/** Asks a node why a spec cannot start on the files of one of its tasks. */
+export type CheckSuccessor = (
+  node: NodeId,
+  request: { taskId: TaskId; spec: ServiceSpec },
+  options: Abortable,
+) => Promise<{ summary: string; remedy: string } | null>;
 
 /** The last image that has run on some files. Shared storage has no location. */
 type LastRun = { readonly image: string; readonly location?: StorageLocation };
@@ -38,6 +48,24 @@ export function findDatabaseConflict(change: Change): string | undefined {
     .values()
     .map((spec) => reviewService(change, spec))
     .find(Boolean);
+}
+
+/** An orphan stops as soon as its successor is deployed, so its node is asked first. */
+export async function checkSuccessors(change: Change, check: CheckSuccessor, options: Abortable) {
+  const { before, specs } = change;
+  for (const orphan of listRemoved(change)) {
+    const tasks = tasksOf(before, serviceKeyOf(orphan)).filter(
+      (task) => task.desired === "running",
+    );
+    for (const spec of specs.filter((each) => hasSuccessor(before, orphan, [each]))) {
+      for (const { nodeId, id } of tasks.filter((task) => findSuccessorStart(before, task, spec))) {
+        // Without a response, the check before the start still applies.
+        const problem = await check(nodeId, { taskId: id, spec }, options).catch(() => null);
+        if (problem !== null) return `${problem.summary}.\n  ${problem.remedy}`;
+      }
+    }
+  }
+  return undefined;
 }
 
 /** Warns of databases whose update does not depend on the copy of their data. */

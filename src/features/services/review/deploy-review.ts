@@ -1,7 +1,6 @@
 // The one list of checks for a user's change, whichever client or kind of workload it comes from.
 
 import type { Abortable } from "../../../lib/index.ts";
-import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
@@ -11,10 +10,12 @@ import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
 import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
 import { type FindFiles, reviewAbandonedData } from "./abandoned-data.ts";
+import type { CheckSuccessor } from "./database-conflicts.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import {
   isRollback,
   listClientSpecs,
+  listRemoved,
   type ProposedChange,
   proposeChange,
 } from "./proposed-change.ts";
@@ -22,7 +23,10 @@ import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
 import { reviewStopFirst } from "./review-stop-first.ts";
 
-export type ReviewDeps = ProtectionDeps & { readonly findFiles: FindFiles };
+export type ReviewDeps = ProtectionDeps & {
+  readonly findFiles: FindFiles;
+  readonly checkSuccessor: CheckSuccessor;
+};
 
 type Reviewer = (
   change: ProposedChange,
@@ -95,12 +99,6 @@ function formatLine({ message, details = [] }: Finding): string {
   return [message, ...details].join(" ");
 }
 
-function listRemoved({ before, commands }: ProposedChange): readonly ServiceSpec[] {
-  return commands
-    .flatMap((command) => (command.kind === "put_services" && command.remove) || [])
-    .flatMap((key) => before.services.get(key)?.spec ?? []);
-}
-
 function reviewBlueGreen({ before, specs }: ProposedChange): readonly Finding[] {
   return specs.flatMap((spec) => findBlueGreenConflict(before, spec) ?? []);
 }
@@ -113,11 +111,17 @@ function reviewStorage(change: ProposedChange): readonly Finding[] {
   return toWarnings(collectStorageNotices({ state, observations }, specs, options));
 }
 
-async function reviewDatabases(change: ProposedChange): Promise<readonly Finding[]> {
+async function reviewDatabases(
+  change: ProposedChange,
+  { checkSuccessor }: ReviewDeps,
+  options: Abortable,
+): Promise<readonly Finding[]> {
   if (!change.specs.some((spec) => findServer(spec))) return [];
-  const { findDatabaseConflict, describeUnsavedUpdates } = await import("./database-conflicts.ts");
-  const message = findDatabaseConflict(change);
-  if (message === undefined) return toWarnings(describeUnsavedUpdates(change));
+  const checks = await import("./database-conflicts.ts");
+  const message =
+    checks.findDatabaseConflict(change) ??
+    (await checks.checkSuccessors(change, checkSuccessor, options));
+  if (message === undefined) return toWarnings(checks.describeUnsavedUpdates(change));
   return [{ kind: "error", code: "conflict", message, isFinal: true }];
 }
 

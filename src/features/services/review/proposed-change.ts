@@ -87,6 +87,12 @@ export function listClientSpecs({ commands }: ProposedChange): readonly ServiceS
   return commands.flatMap((command) => (command.kind === "put_services" ? command.specs : []));
 }
 
+export function listRemoved({ before, commands }: Pick<ProposedChange, "before" | "commands">) {
+  return commands
+    .flatMap((command) => (command.kind === "put_services" && command.remove) || [])
+    .flatMap((key) => before.services.get(key)?.spec ?? []);
+}
+
 function listNamedServices(before: ClusterState, proposed: Command): readonly ServiceKey[] {
   const command = toServiceCommand(proposed);
   if (command.kind === "put_services") return command.specs.map(serviceKeyOf);

@@ -33,7 +33,7 @@ import type { PrestartHook } from "../../../node/feature.ts";
 import { podScratchPath, stagedCopiesPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { taskEventFields } from "../../events/observed-task-events.ts";
-import { startDataChecks } from "../data-checks.ts";
+import { serveSuccessorChecks, startDataChecks } from "../data-checks.ts";
 import { startKeepingVolumes, startStorageControllers } from "../storage-controllers.ts";
 import type { FillVolume } from "./fill-directory.ts";
 import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
@@ -203,6 +203,7 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
   return {
     probes,
     dataChecks,
+    checkSuccessor: serveSuccessorChecks({ ...deps, checkFiles }),
     warnings: () => exports.warnings(),
     prestart: chain(forPods("resolveClaims"), prepare),
     sandboxPrestart: chain(chain(forPods("holdVolumes"), prepare), forPools("mountPools")),

@@ -48,6 +48,21 @@ export function findPendingStart(state: ClusterState, task: Task): DatabaseStart
   return isSameUse(recorded, data) ? undefined : { task, revision, spec, server, data, previous };
 }
 
+/** The start of another service that takes over the files of a task, as after a rename. */
+export function findSuccessorStart(
+  state: ClusterState,
+  task: Task,
+  spec: ServiceSpec,
+): DatabaseStart | undefined {
+  const server = findServer(spec);
+  const data = findDatabaseData(state, spec, spec.template, task.slot);
+  const previous = findTaskData(state, task);
+  if (!server || !data || previous?.mount.name !== data.mount.name) return undefined;
+  if (isSameUse(previous, data) || isImageForced(spec, data.image)) return undefined;
+  const renamed = { ...task, service: data.mount.service };
+  return { task: renamed, revision: task.revision + 1, spec, server, data, previous };
+}
+
 /** The start of a task itself, unless its image and mount are the recorded ones. */
 export function findUnrecordedStart(state: ClusterState, id: TaskId): DatabaseStart | undefined {
   const task = state.tasks.get(id);

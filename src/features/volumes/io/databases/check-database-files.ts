@@ -168,7 +168,9 @@ async function findOtherFiles(
 function mayHoldOtherDatabases({ state }: Deps, { task, data, previous }: Facts): boolean {
   if (data.mount.isShared) return previous === undefined;
   const record = findLocation(state.get(), data.mount, task.nodeId)?.database;
-  return record !== undefined && isKeptByOther(state.get(), record, data.mount);
+  // The service of `previous` makes way, even if the deploy has yet to say so.
+  if (record === undefined || record.service === previous?.mount.service) return false;
+  return isKeptByOther(state.get(), record, data.mount);
 }
 
 /** A daemon that cannot read the engine's disk takes the files to be as the last image left them. */
