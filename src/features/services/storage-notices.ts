@@ -1,10 +1,10 @@
 // Collects the warnings about unbound and split storage that a deploy prints.
 
 import type { ClusterFacts } from "../../api/views/service-views.ts";
-import type { ServiceSpec } from "../../model/spec/index.ts";
-import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
+import { keepsAnonymousVolumes, type ServiceSpec } from "../../model/spec/index.ts";
+import { type ClusterState, locationNodeName, serviceKeyOf } from "../../model/state/index.ts";
 import { isInScope } from "../../model/state/namespace-scope.ts";
-import { detachedDataNotices, unboundDataNotices } from "./anonymous-volumes.ts";
+import { listBoundSlots, listCoveredTargets } from "../../model/state/volumes/storage-mounts.ts";
 import { pinnedStorageNotices } from "./protection/pinned-storage.ts";
 import { splitStorageNotices } from "./split-storage.ts";
 
@@ -53,4 +53,35 @@ export function collectDeployedStorageNotices(
     ...specs.flatMap((spec) => detachedDataNotices(facts.state, spec)),
     ...pinnedStorageNotices(facts.state, specs),
   ];
+}
+
+/** Warns of recorded anonymous volumes that `spec` treats as scratch space. */
+function unboundDataNotices(state: ClusterState, spec: ServiceSpec): string[] {
+  if (keepsAnonymousVolumes(spec) || listBoundSlots(state, spec).length > 0) return [];
+  return listAnonymousVolumes(state, spec)
+    .filter(({ isDetached }) => !isDetached)
+    .map(
+      ({ name, target, node }) =>
+        `${serviceKeyOf(spec)} may run several tasks, so it is no longer bound to its anonymous volume ${name} on ${node}: new tasks may start with an empty ${target}. To keep using the data, undo the change, or export and import it. See: skein volume ls`,
+    );
+}
+
+/** Warns of anonymous volumes that a running service has lost, as when its image moved a `VOLUME`. */
+function detachedDataNotices(state: ClusterState, spec: ServiceSpec): string[] {
+  const key = serviceKeyOf(spec);
+  return listAnonymousVolumes(state, spec)
+    .filter(({ isDetached }) => isDetached)
+    .map(
+      ({ name, target, node }) =>
+        `${key} no longer mounts an anonymous volume at ${target}, and leaves the data of volume ${name} behind on ${node}. A rollback to a revision that mounted it brings it back. See: skein history ${key}`,
+    );
+}
+
+/** The recorded ones, without those that a declared mount replaces. */
+function listAnonymousVolumes(state: ClusterState, spec: ServiceSpec) {
+  return (state.storage?.get(serviceKeyOf(spec))?.locations ?? []).flatMap((location) =>
+    (location.imageVolumes ?? [])
+      .filter(({ target }) => !listCoveredTargets(spec.template).includes(target))
+      .map((volume) => ({ ...volume, node: locationNodeName(state, location) })),
+  );
 }

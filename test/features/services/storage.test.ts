@@ -451,10 +451,10 @@ t.test("a change to blue-green updates is refused if it would lose a volume", as
   up({ db });
   t.equal(await review(db), undefined, "without an anonymous volume");
   recordAnonymous();
-  t.match(await review(db), /an empty \/data.*stay with rolling updates/);
+  t.match(await review(db), /has written to \/data are in volume f00 on a/);
   t.equal(await review({ ...db, tmpfs: ["/data"] }), undefined, "with a tmpfs in its place");
   down();
-  t.equal(await review(db), undefined, "after the service was removed");
+  t.match(await review(db), "skein.leave-data: f00", "after the service was removed");
 });
 
 t.test(

@@ -4,7 +4,6 @@ import type { Abortable } from "../../../lib/index.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
-import { findBlueGreenConflict } from "../anonymous-volumes.ts";
 import { foreignOwnerNotices } from "../foreign-owners.ts";
 import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
 import { collectStorageNotices } from "../storage-notices.ts";
@@ -37,7 +36,6 @@ type Reviewer = (
 const reviewers: readonly Reviewer[] = [
   reviewPlatforms,
   reviewDatabases,
-  reviewBlueGreen,
   reviewAbandonedData,
   reviewStorage,
   reviewStores,
@@ -97,10 +95,6 @@ function formatRefusal({ message, details }: Finding): string {
 /** A warning may become an HTTP header, which has no line breaks. */
 function formatLine({ message, details = [] }: Finding): string {
   return [message, ...details].join(" ");
-}
-
-function reviewBlueGreen({ before, specs }: ProposedChange): readonly Finding[] {
-  return specs.flatMap((spec) => findBlueGreenConflict(before, spec) ?? []);
 }
 
 function reviewStorage(change: ProposedChange): readonly Finding[] {

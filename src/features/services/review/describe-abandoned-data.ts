@@ -43,7 +43,7 @@ export function describeRefusal(state: ClusterState, abandoned: Abandoned): stri
   return [
     `${key} would start without its data: the files that ${writer} has written to ${use.target} are in ${place} on ${node}, ${mount ? `not in ${describeMount(mount)}` : "which it does not mount"}.`,
     mount === undefined
-      ? `To keep them, mount ${use.name === use.service ? "a named volume" : "that"} at ${use.target}.`
+      ? `To keep them, ${use.name === use.service ? "undo the change, and first mount a named volume" : "mount that"} at ${use.target}.`
       : `To copy them, run ${stop}${formatCopy(source, mount.name, node)}`,
     `To start without them, ${describeLabel(spec, leaveDataLabel, source)}.`,
   ].join("\n  ");

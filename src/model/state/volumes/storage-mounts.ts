@@ -118,7 +118,7 @@ export function listBoundSlots(
     .map(({ slot }) => slot);
 }
 
-function listCoveredTargets(template: TaskTemplate): readonly string[] {
+export function listCoveredTargets(template: TaskTemplate): readonly string[] {
   return mountsOf(template)
     .filter(({ kind, source }) => kind !== "volume" || source !== undefined)
     .map(({ target }) => target.replace(/\/$/, ""));

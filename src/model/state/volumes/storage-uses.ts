@@ -11,7 +11,7 @@ import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { findDatabaseData, findServer } from "../databases/database-data.ts";
 import { findLocation, storageOf } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";
-import { replicaStorage, type StorageMount } from "./storage-mounts.ts";
+import { listCoveredTargets, replicaStorage, type StorageMount } from "./storage-mounts.ts";
 import type { StorageRecord, StorageUse } from "./storage-record.ts";
 
 const maxFormerUses = 100;
@@ -62,11 +62,15 @@ export function runsSameProgram(spec: ServiceSpec, { service, image }: StorageUs
   return repositoryOf(image) === repositoryOf(own);
 }
 
-/** The storage that a service has in place of a use. A database needs no mount to replace its files. */
+/** Whether a service writes other files in place of those of a use, and to which storage. */
 export function findReplacement(state: ClusterState, spec: ServiceSpec, use: StorageUse) {
   const mounts = replicaStorage(state, spec, spec.template, 1);
   const mount = mounts.find((each) => each.spec?.target === use.target);
   if (mount !== undefined) return { isReplaced: true, mount };
+  // Each task of a blue-green or global service gets new anonymous volumes.
+  const staysAnonymous =
+    use.name === serviceKeyOf(spec) && !listCoveredTargets(spec.template).includes(use.target);
+  if (staysAnonymous) return { isReplaced: true, mount: undefined };
   const isReplaced = use.isDatabase && findServer(spec) !== undefined && runsSameProgram(spec, use);
   return { isReplaced, mount: isReplaced ? findDatabaseMount(state, spec) : undefined };
 }
