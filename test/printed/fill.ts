@@ -29,7 +29,7 @@ const holes: readonly Substitution[] = [
   [/(?:^|\.)namespace$|^only$|^project$/, "shop"],
   [/^(?:key|service)$/, "shop/backup", jobCommands],
   [
-    /(?:^|\.)key$|^(?:keyOf|serviceKeyOf)\(|^(?:from|backend)\.service$|^(?:owner|existing|writer)$/,
+    /(?:^|\.)key$|^(?:keyOf|serviceKeyOf)\(|^(?:from|backend|use)\.service$|^(?:owner|existing|writer)$/,
     "shop/web",
   ],
   [/^service$/, "shop/web", /deploy\/rollout\.ts|load-dump\.ts/],
@@ -43,6 +43,7 @@ const holes: readonly Substitution[] = [
   [/^(?:target|to)$/, "shop", /^skein up -n /],
   [/^(?:file|sourceFile|targetFile)$/, "shop_data.tgz", /^skein volume (?:export|import) /],
   [/^volume$/, "shop_data"],
+  [/^(?:from|to)$/, "shop_data", /describe-abandoned-data\.ts/],
   [/(?:^|\.)name$|^shown$/, "n3", /^skein node /],
   [/^clients\.join/, "shop/web", /^skein stop /],
   [/^name$|^volumes\.join/, "shop_data", /^skein volume /],
