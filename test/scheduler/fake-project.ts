@@ -15,6 +15,7 @@ export class FakeProject extends FakeCluster {
         if (task.run === undefined) return image.endsWith(":bad") ? "crashes" : "serves";
         return image.endsWith(":bad") ? "fails" : "completes";
       },
+      dataRefusalOf: (image) => (image.endsWith(":unfit") ? "The files are older" : undefined),
     });
   }
 

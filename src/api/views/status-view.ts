@@ -184,9 +184,7 @@ export function describeHaltedRollout(
     const { failedService, skipsRun } = state.services.get(key)?.revisions?.at(-1) ?? {};
     if (failedService !== undefined)
       return `the update was rolled back with its release: ${failedService} failed`;
-    const hasNotRun = state.services.get(key)?.revisions?.at(-2)?.hasNotRun;
-    const cause = hasNotRun ? "no new task could start" : "new tasks failed";
-    return `the update was rolled back: ${skipsRun ? "its run failed" : cause}`;
+    return `the update was rolled back: ${skipsRun ? "its run" : "the new version"} failed`;
   }
   if (rollout !== "paused") return "";
   const resumeCommand = `skein rollout resume ${key}`;
@@ -196,7 +194,7 @@ export function describeHaltedRollout(
     return `the update was paused manually; resume it with: ${resumeCommand}`;
   const isDatabase = findMembership(state, key)?.member.exception === "database";
   const obstacle = isDatabase ? ", and a database that has run a new image is not rolled back" : "";
-  return `the update was paused: new tasks failed${obstacle}`;
+  return `the update was paused: the new version failed${obstacle}`;
 }
 
 const maxNamedTasks = 3;

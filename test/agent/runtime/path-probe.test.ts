@@ -10,6 +10,7 @@ t.test("a probe distinguishes an emptied directory from a replaced one", async (
   const data = `${shortDirectory(t)}/data`;
   t.equal(await paths.probe(data, options), undefined);
   mkdirSync(`${data}/lost+found`, { recursive: true });
+  writeFileSync(`${data}/.gitkeep`, "");
   writeFileSync(`${data}/rows`, "1");
   const filled = await paths.probe(data, options);
   t.equal(filled?.isEmpty, undefined);

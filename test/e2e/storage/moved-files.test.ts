@@ -79,7 +79,7 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
     };
     async function change(service: string, source: string) {
       const { status, output } = await up(service, source);
-      t.match({ status, output }, { status: 1, output: "would start without its data" }, source);
+      t.match({ status, output }, { status: 7, output: "would start without its data" }, source);
       const [, stop] = /`(skein stop \S+)`/.exec(output) ?? [];
       if (stop !== undefined) await cluster.must(stop);
       await cluster.must(/deploy again: (.*)/.exec(output)?.[1] ?? "false");
@@ -99,7 +99,7 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
     );
     const running = await cluster.must("docker ps -q --filter name=postgres");
     const upgraded = await up("db", "./second", { image: "postgres:19" });
-    t.match(upgraded, { status: 1, output: /has PostgreSQL 19, but .* are of version 18/ });
+    t.match(upgraded, { status: 7, output: /has PostgreSQL 19, but .* are of version 18/ });
     t.equal(await cluster.must("docker ps -q --filter name=postgres"), running);
 
     const { output } = await up("postgres", undefined);

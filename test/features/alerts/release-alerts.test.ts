@@ -73,6 +73,15 @@ t.test("a paused database says why it stays, and no alert offers its rollback", 
   t.strictSame(plan.kind === "ready" && plan.databases, [{ name: "db", revision: 1 }]);
 });
 
+t.test("status does not blame tasks for a refusal of a database's files", async (t) => {
+  const { harness } = fail({ db: "postgres:unfit" });
+  const details = { summary: "The files are older" };
+  harness.inputOverrides = {
+    findPastFailure: () => ({ reason: "data_unusable", message: "", details }),
+  };
+  t.match(harness.query()[0]?.cause, /rolled back: the check of its files refused it: .he files/);
+});
+
 t.test("the alert names a database that stays on its new image", async (t) => {
   const { harness } = fail({ ...badWeb, db: "postgres:17" });
   t.match(harness.query()[0]?.cause, /Not rolled back: db\.$/);
@@ -109,7 +118,10 @@ t.test("status, history and events blame only the service that failed", async (t
     )?.failedService;
     return [describeHaltedRollout(key, service, shop.state), blamed];
   };
-  t.strictSame(describe("web"), ["the update was rolled back: new tasks failed", undefined]);
+  t.strictSame(describe("web"), [
+    "the update was rolled back: the new version failed",
+    undefined,
+  ]);
   t.strictSame(describe("worker"), [
     "the update was rolled back with its release: web failed",
     "web",
