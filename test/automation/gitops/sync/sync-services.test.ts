@@ -126,7 +126,7 @@ t.test("a commit runs an unchanged migration only if its database is new", async
   const deploy = async (volume: string, image: string) => {
     const { services } = parseValid(`name: shop
 services:
-  db: {image: "db:1", volumes: ["${volume}:/data"]}
+  db: {image: "db:1", volumes: ["${volume}:/data"], deploy: {labels: [skein.leave-data=shop_first]}}
   migrate: {image: "migrate:1", depends_on: [db]}
   web: {image: "${image}", depends_on: {migrate: {condition: service_completed_successfully}}}
 volumes: {${volume}: {}}`);
