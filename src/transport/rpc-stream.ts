@@ -236,7 +236,7 @@ function readCaller(stream: PeerStream): Abortable & { next(): Promise<Uint8Arra
   return { signal: disconnected.signal, next };
 }
 
-function resetOnAbort(stream: PeerStream, signal: AbortSignal): Disposable {
+export function resetOnAbort(stream: PeerStream, signal: AbortSignal): Disposable {
   return onAbort(signal, () => reset(stream));
 }
 

@@ -27,6 +27,8 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/volumes/io/databases/assemble-tree.ts": [4, "a temporary copy for a backup"],
   "src/features/volumes/io/databases/copy-attributes.ts": [1, "a temporary copy for a backup"],
   "src/features/volumes/io/databases/file-mirror.ts": [2, "a temporary copy for a backup"],
+  "src/features/volumes/io/databases/link-files.ts": [2, "temporary links for a backup"],
+  "src/features/volumes/io/databases/link-mirror.ts": [4, "temporary links for a backup"],
   "src/features/volumes/io/databases/mirror-thread.ts": [1, "a temporary copy for a backup"],
   "src/features/volumes/io/databases/sqlite-overlay.ts": [3, "a temporary copy for a backup"],
   "src/features/backups/io/download.ts": [

@@ -9,6 +9,7 @@ const load = {
   move: () => import("../commands/storage/replication/move.ts"),
   unpool: () => import("../commands/storage/replication/unpool.ts"),
   snapshots: () => import("../commands/storage/replication/snapshots.ts"),
+  backUp: () => import("../commands/storage/back-up-project.ts"),
   backup: () => import("../commands/storage/volume-backup.ts"),
   restore: () => import("../commands/storage/replication/restore.ts"),
 };
@@ -181,13 +182,13 @@ function addSnapshotCommands(volume: Command): void {
   clientAction(
     volume
       .command("backup")
-      .description("run the scheduled backup of a volume now")
-      .argument("<VOLUME>")
+      .description("back up all data of a project now, at one instant")
+      .argument("<NAME>", "the project, or one of its services, volumes or folders")
       .option("--init", "start a new repository, after that of its earlier backups was lost")
       .option(...onNode)
       .option(...detach),
     async (session, [name], options) =>
-      (await load.backup()).backUpVolume(session, String(name), options),
+      (await load.backUp()).backUpProject(session, String(name), options),
   );
   clientAction(
     volume

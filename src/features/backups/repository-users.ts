@@ -38,6 +38,7 @@ export function retentionsOf(users: Users, nowMs: number): readonly SeriesRetent
       lineage: status.lineage,
       cluster: status.cluster,
       sinceMs: Math.min(success.atMs, nowMs) - spec.keepMs,
+      keepMs: spec.keepMs,
       thinning: spec.thinning,
       spared: [...restorePointsOf(location.database), ...restored].map(({ id }) => id),
     }));

@@ -9,12 +9,13 @@ import {
   selectPlausible,
 } from "../../model/spec/storage/retention.ts";
 import { compareLogIndexes, type Position } from "./order.ts";
-import { backupsInSeries, hasSiblings, type Series } from "./volume-snapshot.ts";
+import { backupsInSeries, groupSets, hasSiblings, type Series } from "./volume-snapshot.ts";
 
 /** Any time since `sinceMs` stays restorable. */
 export type Retention = Pick<Keep, "thinning"> & { readonly sinceMs: number };
 /** `spared` has the ids of the backups from before a database's updates, and of those being restored. */
-export type SeriesRetention = Series & Retention & { readonly spared?: readonly string[] };
+export type SeriesRetention = Series &
+  Retention & { readonly keepMs?: number; readonly spared?: readonly string[] };
 
 type Placed = Position & { readonly cluster: string };
 
@@ -111,6 +112,7 @@ export function limitDeletions<Backup extends Position>(
  * Finds the backups that are `due` for deletion, those of them that one run deletes as `expired`,
  * and those that are `spared` whatever their age. The latter keep the backups of their siblings. A
  * series that is thinned out also stays restorable with `states`, the thinned backups of the cluster's state.
+ * The parts of a project's backup that have one retention stay or go together.
  */
 export function planExpiry(
   backups: readonly BackupView[],
@@ -120,11 +122,14 @@ export function planExpiry(
   const byInstant = Map.groupBy(backups, ({ atMs }) => atMs);
   const byVolume = Map.groupBy(backups, ({ volume }) => volume);
   const simultaneous = ({ atMs }: BackupView) => byInstant.get(atMs) ?? [];
+  const sets = groupSets(backups);
+  const setOf = ({ set }: BackupView) => (set === undefined ? undefined : sets.get(set));
   const plans = retentions.map((retention) => {
     const { volume, sinceMs, thinning } = retention;
     const own = backupsInSeries(byVolume.get(volume) ?? [], retention);
     // A restore prefers these, however long the backups of a sibling have failed.
     const complete = own.filter((backup) => hasSiblings(simultaneous(backup), backup));
+    const whole = own.filter((backup) => setOf(backup)?.missing.length === 0);
     const dumps = own.map((backup) => ({ backup, bytes: backup.command?.bytes }));
     const spared = [
       ...own.filter(({ isEmpty }) => !isEmpty).slice(-1),
@@ -134,9 +139,14 @@ export function planExpiry(
       ...selectThinned(own, thinning),
       ...complete.slice(-1),
       ...selectThinned(complete, thinning),
+      ...whole.slice(-1),
+      ...selectThinned(whole, thinning),
     ];
-    const forState = thinning ? selectPreceding(complete, states) : [];
-    return { own, old: expiredSnapshots(own, sinceMs), spared, forState };
+    const forState = thinning
+      ? [complete, whole].flatMap((each) => selectPreceding(each, states))
+      : [];
+    const policy = JSON.stringify([retention.keepMs, thinning]);
+    return { own, policy, old: expiredSnapshots(own, sinceMs), spared, forState };
   });
   const withSiblings = (backup: BackupView) =>
     simultaneous(backup).filter(
@@ -146,10 +156,20 @@ export function planExpiry(
   const kept = new Set(
     [...spared, ...plans.flatMap(({ forState }) => forState)].flatMap(withSiblings),
   );
-  const series = plans.map(({ own, old }) => ({
-    own,
-    due: old.filter((backup) => !kept.has(backup)),
-  }));
-  const expired = series.flatMap(({ own, due }) => limitDeletions(due, own.length));
-  return { due: series.flatMap(({ due }) => due), expired, spared };
+  const policies = new Map(plans.flatMap(({ own, policy }) => own.map((each) => [each, policy])));
+  const selectWholeSets = (chosen: readonly BackupView[]) => {
+    const isChosen = new Set(chosen);
+    const staysFor = (backup: BackupView, part: BackupView) =>
+      !isChosen.has(part) && policies.get(part) === policies.get(backup);
+    return chosen.filter((backup) => !setOf(backup)?.parts.some((part) => staysFor(backup, part)));
+  };
+  const due = selectWholeSets(plans.flatMap(({ old }) => old.filter((each) => !kept.has(each))));
+  const isDue = new Set(due);
+  const limited = plans.flatMap(({ own }) =>
+    limitDeletions(
+      own.filter((backup) => isDue.has(backup)),
+      own.length,
+    ),
+  );
+  return { due, expired: selectWholeSets(limited), spared };
 }

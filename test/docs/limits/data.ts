@@ -6,13 +6,13 @@ import {
   maxQueuedChanges,
 } from "../../../src/features/offline-queue/change-queue.ts";
 import { maxTextLength } from "../../../src/features/pod-inputs/environment.ts";
-import { pauseLimitMs } from "../../../src/features/volumes/io/databases/copy-paused.ts";
 import { maxDirectories } from "../../../src/features/volumes/io/databases/find-database.ts";
 import {
   maxWholeBytes,
   maxWholeFiles,
 } from "../../../src/features/volumes/io/databases/sqlite-overlay.ts";
 import { maxEntries } from "../../../src/features/volumes/io/databases/walk-tree.ts";
+import { pauseLimitMs } from "../../../src/features/volumes/pause-together.ts";
 import { formatBytes, formatDuration, formatSeconds } from "../../../src/lib/units.ts";
 import {
   maxCopies,
@@ -31,15 +31,18 @@ export const limits: readonly (readonly [what: string, limit: string])[] = [
   ["Shortest time between two transfers to a standby", formatSeconds(minIntervalMs)],
   ["Hourly, daily or weekly snapshots of a volume", `${count(maxKeptSnapshots)} of each`],
   ["Pools on one node", count(maxPoolsPerNode)],
-  ["Pause of a database for a backup or export", formatSeconds(pauseLimitMs)],
-  ["Files of a volume that is copied in such a pause", count(maxEntries)],
+  ["Pause of a project for a backup, or of a database for an export", formatSeconds(pauseLimitMs)],
+  [
+    "Files of a database that is copied in such a pause",
+    `about 35,000, depending on the processor. With more, it is dumped. One without a dump tool may have ${count(maxEntries)}, if it writes only to a few`,
+  ],
   [
     "Directories of a volume that are searched for a database",
     `the ${count(maxDirectories)} nearest to its root`,
   ],
   [
-    "Other files that are copied in one pause with a SQLite database",
-    `${count(maxWholeFiles)} files and ${formatBytes(maxWholeBytes)}. If there are more, they are read while in use`,
+    "Other files of a volume that are copied in such a pause",
+    `${count(maxWholeFiles)} files and ${formatBytes(maxWholeBytes)}. If there are more, they are held by hard links`,
   ],
   ["Names that the cluster's backup includes or excludes", count(maxDataRules)],
   ["Shortest retention of backups", formatDuration(minBackupKeepMs)],

@@ -57,7 +57,7 @@ t.test("plain and pooled volumes return from their backups", { skip, timeout }, 
 
   const expected = new Map<string, string>();
   for (const [name, methods] of [
-    ["plain", ["stopped", "stopped"]],
+    ["plain", ["stopped", "stopped", "snapshot"]],
     ["pooled", ["snapshot"]],
   ] as const) {
     expected.set(name, await inData(2, name, createFiles + describeFiles));

@@ -4,6 +4,7 @@ import type { ContainerPathStat } from "../../../src/agent/runtime/container-fil
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
 import { backUpAllData } from "../../../src/features/backups/io/back-up-all.ts";
+import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
 import { runBackupCommand } from "../../../src/features/volumes/io/databases/run-backup-command.ts";
 import { assert, Cell } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
@@ -177,8 +178,8 @@ t.test("after a restore, only a requested backup replaces the dump within a day"
   };
   await restore();
   t.match(row()?.note, /waits until its restored dump is loaded/);
-  const context = { ...deps, backups: { backUp: () => assert(false, "no node is asked") } };
-  const steps = await Array.fromAsync(backUpAllData(context as never, options));
+  const context = { ...deps, backups: serveBackups(deps, async () => backups) };
+  const steps = await Array.fromAsync(backUpAllData(context, options));
   const failure = steps.find(({ step }) => step === "failed");
   t.match(failure?.warning, /data was not backed up.*skein volume backup data/);
   t.equal(await countCommandsAfter(dayMs / 2), 0, "the schedule waits");

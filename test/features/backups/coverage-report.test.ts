@@ -67,7 +67,7 @@ t.test("coverage has the age of each backup, and the remedies", async (t) => {
   t.match(text, /db +shop +n1 +backed up +10m ago .* part of \/shop\/data/);
   t.match(text, /blog_files +blog +n1 +pending +none +-\n/, "nothing uses it");
   t.match(text, "skein backup --include /media\n");
-  t.match(text, "skein backup --include /shop/data --stop\n");
+  t.match(text, /^\/shop\/data.* \/shop\/data\/db.*: If it .* --include NAME --stop$/m);
   t.has(reportCoverage(withSettings(allData), observations, 86_400_000)[1], { state: "failing" });
 });
 

@@ -117,14 +117,19 @@ t.test("the backup of a stopped database does not count as read while in use", a
   t.strictSame(new Set(listMethods()), new Set(["stopped"]));
 });
 
-t.test("a database is also recognized by its image, and other data is not paused", async (t) => {
-  const { backUp, deploy, mountpoint, listMethods } = await arrange(t);
-  rmSync(`${mountpoint}/PG_VERSION`);
-  await backUp();
-  deploy({ image: "redis:8" });
-  await backUp();
-  t.strictSame(listMethods(), ["live", "live", "paused", "paused"]);
-});
+t.test(
+  "a database is also recognized by its image, and a lone volume is otherwise not paused",
+  async (t) => {
+    const { backUp, deploy, mountpoint, listMethods, world, hostPath } = await arrange(t);
+    rmSync(`${mountpoint}/PG_VERSION`);
+    world.submit(update({ kind: "cover", rules: [{ name: hostPath, isOff: true }] }));
+    deploy({});
+    await backUp();
+    deploy({ image: "redis:8" });
+    await backUp();
+    t.strictSame(listMethods(), ["live", "paused"]);
+  },
+);
 
 t.test("Redis saves before it is copied, or the copy fails", async (t) => {
   const { a, backUp, deploy, mountpoint, engine, pauses, restic } = await arrange(t);
@@ -153,12 +158,12 @@ t.test("a Redis with a log, a Sentinel and a cache are not asked to save", async
   t.notOk(needsSave("redis-server", "--save", ""));
 });
 
-t.test("of an application with SQLite, only that volume is copied", async (t) => {
+t.test("the other volume of an application with SQLite is copied in the same pause", async (t) => {
   const { backUp, mountpoint, listRead } = await arrange(t);
   rmSync(`${mountpoint}/PG_VERSION`);
   writeFileSync(`${mountpoint}/app.db`, "SQLite format 3\0");
   await backUp();
-  t.strictSame(listRead().sort(), ["in the pause", "later"]);
+  t.strictSame(listRead().sort(), ["in the pause", "in the pause"]);
 });
 
 t.test("`live` declines the pause, also for the database's other volumes", async (t) => {

@@ -156,3 +156,24 @@ t.test("a misdated backup expires with its neighbours, not by its date", async (
     t.strictSame(expire(misdated, 103), ["data@100", "data@101", misdated.id]);
   }
 });
+
+const members = ["data", "uploads"].map((volume) => ({ volume, replica: "1" }));
+const partOf = (hour: number, volume: string, fields: Partial<BackupView> = {}) =>
+  at(hour, { volume, set: String(hour), members, ...fields });
+
+t.test("the parts of a project's backup stay or go together", async (t) => {
+  const hours = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
+  // The uploads have no backup after hour 5, and the database has shrunk after hour 0.
+  const all = hours.flatMap((hour) => [
+    partOf(hour, "data", { bytes: hour === 0 ? 100 : 10 }),
+    ...(hour <= 5 ? [partOf(hour, "uploads")] : []),
+  ]);
+  const plan = (keepMs: number) =>
+    planExpiry(all, [
+      { ...series, sinceMs: Infinity, keepMs: 1 },
+      { ...series, volume: "uploads", sinceMs: Infinity, keepMs },
+    ]);
+  t.strictSame(idsOf(plan(1).due), ["data@2", "data@6", "uploads@2"]);
+  t.match(idsOf(plan(2).due).join(), /data@4.*uploads@0/, "a retention of its own is obeyed");
+  t.notOk(idsOf(plan(2).due).includes("data@5"), "but the last whole backup stays");
+});

@@ -28,7 +28,7 @@ function arrange(t: Test, script: string) {
   const mirror = new FileMirror(`${parent}/files`, [{ root }]);
   const update = () => {
     mirror.update(finalPass);
-    return mirror.entries[0] ?? [];
+    return mirror.listings[0] ?? new Map<string, string>();
   };
   return { parent, root, copy, mirror, sh, update };
 }
@@ -63,19 +63,17 @@ for (const [kind, create] of Object.entries({
     t.test(`a ${kind} that is ${fate} during a pass is left out, as a change`, async (t) => {
       const { mirror, sh, update } = arrange(t, `${create}; touch -d @0 .`);
       changeAfterStatus(t, "entry", () => sh(change));
-      t.strictSame(
-        update().map(({ path }) => path),
-        [""],
-      );
+      t.strictSame([...update().keys()], [""]);
       t.ok(mirror.findChange());
     });
   }
 }
 
 t.test("a pass ends if a file shrinks while it is read", async (t) => {
-  const { root, mirror, sh, update } = arrange(t, "echo many rows >table");
+  const { parent, root, copy, mirror, sh, update } = arrange(t, "echo many rows >table");
   changeAfterStatus(t, "table", () => sh("printf few >table"));
-  t.equal(readFileSync(update()[1]?.copy ?? "", "utf8"), "few".padEnd(10, "\0"));
+  placeFiles(update(), copy, `${parent}/files`);
+  t.equal(readFileSync(`${copy}/table`, "utf8"), "few".padEnd(10, "\0"));
   t.equal(mirror.findChange(), `${root}/table`);
 });
 
@@ -88,23 +86,20 @@ t.test("a tree that has vanished since the last pass counts as changed", async (
 });
 
 t.test("a copy keeps hard links, and does without sockets and vanished pipes", async (t) => {
-  const { root, copy, update } = arrange(t, "echo rows >table; ln table link; mkfifo pipe");
+  const { parent, root, copy, update } = arrange(t, "echo rows >table; ln table link; mkfifo pipe");
   await using server = createServer().listen(`${root}/socket`);
   await once(server, "listening");
   const entries = update();
-  t.strictSame(
-    entries.map(({ path }) => path),
-    ["", "/link", "/pipe", "/table"],
-  );
-  placeFiles(entries, copy);
+  t.strictSame([...entries.keys()], ["", "/link", "/pipe", "/table"]);
+  placeFiles(entries, copy, `${parent}/files`);
   finishTree(entries, copy);
   t.equal(statSync(`${copy}/link`).ino, statSync(`${copy}/table`).ino);
 });
 
 t.test("a copy fails if cp has emptied a file while it copied the attributes", async (t) => {
-  const { copy, update } = arrange(t, "echo rows >table");
+  const { parent, copy, update } = arrange(t, "echo rows >table");
   const entries = update();
-  placeFiles(entries, copy);
+  placeFiles(entries, copy, `${parent}/files`);
   writeFileSync(`${copy}/table`, "");
   t.throws(() => finishTree(entries, copy), /cp has changed the copy of \/table/);
 });

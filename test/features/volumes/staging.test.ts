@@ -7,25 +7,30 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
+import { Worker } from "node:worker_threads";
 import t, { type Test } from "tap";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import {
-  copyPaused,
   findMappedInodes,
+  LocalParty,
+  settleMs,
 } from "../../../src/features/volumes/io/databases/copy-paused.ts";
 import { FileMirror } from "../../../src/features/volumes/io/databases/file-mirror.ts";
-import { startMirrorThread } from "../../../src/features/volumes/io/databases/mirror-thread.ts";
 import { selectSqliteFiles } from "../../../src/features/volumes/io/databases/sqlite-overlay.ts";
 import { stageFiles } from "../../../src/features/volumes/io/databases/staging.ts";
+import { inodeOf } from "../../../src/features/volumes/io/databases/tree-listing.ts";
 import { walkTree } from "../../../src/features/volumes/io/databases/walk-tree.ts";
+import { pauseTogether } from "../../../src/features/volumes/pause-together.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { findProgram } from "../../../src/lib/io/find-program.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { until } from "../../until.ts";
 import { createFiles, describeFiles } from "../backups/files.ts";
 import { FakePauses } from "./fake-pauses.ts";
 
@@ -44,13 +49,28 @@ function arrange(t: Test) {
   const sleep: typeof systemClock.sleep = (ms, waiting) =>
     systemClock.sleep(ms < 1_000 ? ms : 0, waiting);
   const deps = { runtime: { pauses }, clock: { ...systemClock, sleep }, logger };
-  const stage = async (only?: readonly string[]) => {
+  const stage = async (
+    only?: readonly string[],
+    settings: { limitMs?: number; isOptional?: boolean } = {},
+  ) => {
     const volumes = new Map([
       ["data", [{ root: data, only }]],
       ["log", [{ root: log }]],
     ]);
-    const request = { parent, volumes, limitMs: 5_000, listContainers: async () => [container] };
-    const staged = await stageFiles(deps, request, options);
+    const request = {
+      parent,
+      volumes,
+      limitMs: 5_000,
+      listContainers: async () => [container],
+      ...settings,
+    };
+    await using held = new AsyncDisposableStack();
+    const staged = held.use(await stageFiles(deps, request, options));
+    const party = new LocalParty(deps, [staged], request.limitMs);
+    const problem = await pauseTogether(deps.clock, [party], options);
+    if (problem !== undefined) throw new Error(problem);
+    await staged.finish();
+    held.move();
     const copies = { data: staged.baseOf("data") + data, log: staged.baseOf("log") + log };
     return Object.assign(staged, copies);
   };
@@ -104,16 +124,46 @@ t.test("a copy fails if no pause is long enough, and leaves nothing", async (t) 
 
 t.test("a copy fails if a writer was not paused", async (t) => {
   const { data, parent, deps } = arrange(t);
-  const trees = [{ root: data, copy: "", attributes: "" }];
-  await using thread = startMirrorThread({ directory: `${parent}/files`, trees });
-  const call: typeof thread.call = (...args) => {
+  const volumes = new Map([["data", [{ root: data }]]]);
+  const request = { parent, volumes, limitMs: 5_000, listContainers: async () => [container] };
+  await using staged = await stageFiles(deps, request, options);
+  const { postMessage } = Worker.prototype;
+  t.capture(Worker.prototype, "postMessage", function (this: Worker, message: unknown) {
     appendFileSync(`${data}/rows`, "row");
-    return thread.call(...args);
-  };
-  const writers = { limitMs: 5_000, listContainers: async () => [container] };
-  const copying = copyPaused(deps, { call }, writers, options);
-  await t.rejects(copying, /Something besides this node's tasks writes to .*rows/);
+    postMessage.call(this, message);
+  });
+  const problem = await pauseTogether(deps.clock, [new LocalParty(deps, [staged])], options);
+  t.match(problem, /Something besides this node's tasks writes to /);
 });
+
+t.test("too many files for a pause are not copied if they can be dumped", async (t) => {
+  const { pauses, parent, stage } = arrange(t);
+  await t.rejects(stage(undefined, { limitMs: -1, isOptional: true }), /too many files/);
+  t.strictSame([pauses.count, readdirSync(parent)], [0, []]);
+});
+
+t.test(
+  "of too many files, the pause reads those in use, and the others must not change",
+  async (t) => {
+    const { data, pauses, stage } = arrange(t);
+    sh("echo 1 >cold", data);
+    const { ctimeMs } = statSync(`${data}/cold`);
+    await until("the file times have advanced", () => {
+      writeFileSync(`${data}/log`, "1\n");
+      return statSync(`${data}/log`).ctimeMs >= ctimeMs + 2;
+    });
+    t.capture(Date, "now", () => Math.floor(ctimeMs) + 1 + settleMs);
+    pauses.onPause = () => sh("echo 2 >>log", data);
+    pauses.onResume = () => sh("echo 3 >>log", data);
+    {
+      await using staged = await stage(undefined, { limitMs: -1 });
+      t.equal(sh("cat cold log", staged.data), "1\n1\n2\n");
+    }
+    let count = 0;
+    pauses.onPause = () => writeFileSync(`${data}/new-${count++}`, "");
+    await t.rejects(stage(undefined, { limitMs: -1 }), /has changed while they were compared/);
+  },
+);
 
 t.test("a copy is not begun without room for it", { skip: notRoot }, async (t) => {
   const { data, parent, pauses, stage } = arrange(t);
@@ -141,7 +191,7 @@ t.test("a pass rereads a file that is mapped, although its timestamps are the sa
   mirror.update({ mapped, settledBeforeMs: Infinity, isFinal: false });
   database.exec("INSERT INTO t VALUES (1)");
   mirror.update({ mapped: new Set(), settledBeforeMs: 0, isFinal: true });
-  const copy = mirror.entries[0]?.find(({ path }) => path === "/app.db-shm")?.copy ?? "";
+  const copy = `${directory}/${inodeOf(statSync(`${root}/app.db-shm`, { bigint: true }))}`;
   t.ok(readFileSync(copy).equals(readFileSync(`${root}/app.db-shm`)));
 });
 
@@ -151,7 +201,7 @@ t.test("a pass rereads a recent file, whose next write may get the same timestam
   const mirror = new FileMirror(directory, [{ root }]);
   const pass = { mapped: new Set<bigint>(), settledBeforeMs: Date.now() - 10_000, isFinal: false };
   mirror.update(pass);
-  const copy = mirror.entries[0]?.[1]?.copy ?? "";
+  const copy = `${directory}/${inodeOf(statSync(`${root}/table`, { bigint: true }))}`;
   writeFileSync(copy, "old!");
   mirror.update(pass);
   t.equal(readFileSync(copy, "utf8"), "rows");

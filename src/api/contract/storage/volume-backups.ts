@@ -80,7 +80,7 @@ export const backupViewSchema = z.object({
   consistency: z.string().optional(),
 });
 
-/** Adds the steps `dumping`, `staging`, `uploading`, `stored`, `chosen`, `downloading`, `replacing`, `loading` and `working`. */
+/** Adds the steps `waiting` (for what `warning` names), `failed`, `dumping`, `staging`, `uploading`, `stored`, `chosen`, `downloading`, `replacing`, `loading` and `working`. */
 export const backupStepSchema = volumeStepSchema.omit({ data: true }).extend({
   repository: z.string().optional(),
   /** For `stored` and `chosen`. */
@@ -142,12 +142,14 @@ export const routes = {
   backupVolume: {
     method: "POST",
     path: "/v1/volumes/:volume/backups",
-    summary: "Back up a volume and those that share its schedule and tasks",
+    summary: "Back up a volume's project; data that it lacks gets a step `failed` with a `warning`",
     params,
     body: z.strictObject({
       node: name,
       /** Continues with a new repository in place of one that is gone. Only for admins. */
       init: flag,
+      /** All data of the project must be backed up, also if that stops tasks. */
+      project: flag,
     }),
     response: backupStepSchema,
     stream: true,

@@ -1,9 +1,10 @@
 // The part of `skein backup` that selects and backs up application data.
 
+import { pluralize } from "../../../lib/pluralize.ts";
 import { formatBytes } from "../../../lib/units.ts";
+import { followBackup } from "../../backup/follow-backup.ts";
 import { resolveData } from "../../session/resolve-data.ts";
 import type { Session } from "../../session/session.ts";
-import { withProgress } from "../storage/volume-transfer.ts";
 
 export type DataFlags = {
   readonly data?: boolean;
@@ -34,14 +35,16 @@ export async function toDataRules(
 /** A failure only sets the exit code, so that the state is still backed up afterwards. */
 export async function backUpAllData(session: Session): Promise<void> {
   const { client, signal, note } = session;
-  const steps = withProgress(session, client.stream("backupAllData", { signal }));
-  for await (const { step, volume, node, bytes = 0, backup, warning } of steps) {
-    const liveRemark = backup?.method === "live" ? ", while in use" : "";
-    const remark = backup?.command ? ", with a dump" : liveRemark;
-    if (step === "stored")
-      note(`backed up ${volume} from ${node} (${formatBytes(bytes)})${remark}\n`);
+  const sizes: number[] = [];
+  const steps = followBackup(session, client.stream("backupAllData", { signal }), {
+    isBrief: true,
+  });
+  for await (const { step, bytes = 0, warning } of steps) {
+    if (step === "stored") sizes.push(bytes);
     if (step !== "failed") continue;
     note(`error: ${warning}\n`);
     session.setExitCode(1);
   }
+  const total = formatBytes(sizes.reduce((sum, bytes) => sum + bytes, 0));
+  if (sizes.length > 0) note(`backed up ${pluralize(sizes.length, "volume")} (${total})\n`);
 }

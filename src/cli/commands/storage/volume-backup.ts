@@ -1,20 +1,16 @@
-// Implements `skein volume backup`, and `skein volume restore` from a backup repository.
+// Implements `skein volume restore` from a backup repository.
 
 import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
 import { describeUnloadedDump, needsDump } from "../../../features/backups/volume-snapshot.ts";
-import { escapeControls } from "../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
-import { formatBytes } from "../../../lib/units.ts";
 import { summarizeLiveRead } from "../../backup/format-restore.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
-import { qualifyDataName } from "../../session/resolve-data.ts";
 import { type Session, show } from "../../session/session.ts";
 import { restoreDatabase } from "./restore/restore-database.ts";
-import { listKnownVolumes } from "./volume.ts";
 import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
 
 export type BackupSourceFlags = {
@@ -35,48 +31,6 @@ export type RestoreFlags = YesFlag &
     readonly abort?: boolean;
     readonly detach?: boolean;
   };
-
-/** `skein volume backup VOLUME` */
-export async function backUpVolume(
-  session: Session,
-  text: string,
-  {
-    node,
-    init,
-    detach,
-  }: { readonly node?: string; readonly init?: boolean; readonly detach?: boolean },
-): Promise<void> {
-  const { client, signal } = session;
-  const volume = await qualifyDataName(session, text, await listKnownVolumes(session));
-  const stream = client.stream("backupVolume", {
-    params: { volume },
-    body: { node, init },
-    signal,
-  });
-  const steps = await Array.fromAsync(withProgress(session, stream));
-  const backups = steps.flatMap(({ backup, node, repository, bytes = 0 }) =>
-    backup ? { ...backup, node, repository, bytes } : [],
-  );
-  const lines = backups.map(
-    (each) =>
-      `backed up ${each.volume} from ${each.node} (${formatBytes(each.bytes)}) to ${each.repository} as ${each.id}${each.command?.dump ? `, with the dump ${each.command.dump}` : ""}\n`,
-  );
-  show(session, { backups }, () => lines.join(""));
-  for (const { volume, command } of backups) {
-    if (command?.limit) session.note(`The dump of ${volume}: ${escapeControls(command.limit)}\n`);
-  }
-  const live = backups.filter(({ method, command }) => method === "live" && !command);
-  const names = [...new Set(live.map(({ volume }) => volume))].join(", ");
-  if (names !== "")
-    session.note(
-      `warning: the tasks of ${names} were not stopped, so the files may be inconsistent. To prevent that, see: skein backup --status\n`,
-    );
-  if (!detach)
-    await waitUntilRunning(
-      session,
-      steps.flatMap(({ services = [] }) => services),
-    );
-}
 
 /** `skein volume restore VOLUME --from REPOSITORY` */
 export async function restoreFromBackup(

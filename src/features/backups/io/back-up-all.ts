@@ -5,14 +5,11 @@ import type { BackupStep } from "../../../api/contract/storage/volume-backups.ts
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { pausedMessage } from "../../../model/state/backups/cluster-backup.ts";
-import { findUnloadedDump } from "../../../model/state/backups/restored-dump.ts";
-import { type VolumeBackup, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
-import { describeLoss, locationNodeName } from "../../../model/state/index.ts";
-import { batchesOn } from "../batches.ts";
+import { listProjects, type Project } from "../batches.ts";
 import type { Reporting } from "./backup-deps.ts";
 import { type BackupContext, streamSteps } from "./backup-peers.ts";
 
-const maxConcurrentNodes = 8;
+const maxConcurrentProjects = 8;
 
 /** A failure is the step `failed`, and keeps no other data from its backup. */
 export async function* backUpAllData(
@@ -22,15 +19,16 @@ export async function* backUpAllData(
   await context.catchUp({ signal });
   const state = context.state.get();
   if (state.clusterBackup?.isPaused) throw new ApiError("conflict", pausedMessage);
-  const byNode = Map.groupBy(volumeBackups(state), ({ location }) => location.nodeId);
-  const permits = new Semaphore(maxConcurrentNodes);
+  const permits = new Semaphore(maxConcurrentProjects);
   yield* streamSteps(context, "", { signal }, async (reporting) => {
-    const uploads = [...byNode].map(async ([node, members]) => {
+    // Projects that begin with one node would only wait for each other.
+    const byNode = Map.groupBy(
+      listProjects(state),
+      ({ batches }) => batches.map(({ node }) => node).sort()[0],
+    );
+    const uploads = [...byNode.values()].map(async (projects) => {
       using _permit = await permits.acquire(reporting);
-      // The backup of a batch's first member includes the others.
-      const included = new Set(batchesOn(state, node).flatMap((batch) => batch.members.slice(1)));
-      for (const member of members)
-        if (!included.has(member)) await backUp(context, member, reporting);
+      for (const project of projects) await backUp(context, project, reporting);
     });
     await Promise.all(uploads);
   });
@@ -38,26 +36,25 @@ export async function* backUpAllData(
 }
 
 async function backUp(
-  { state, backups, clock }: BackupContext,
-  { volume, location }: VolumeBackup,
+  { backups, self }: BackupContext,
+  { name, members }: Project,
   { signal, report }: Reporting,
 ): Promise<void> {
-  const node = locationNodeName(state.get(), location);
-  const fail = (warning: string) => report({ step: "failed", volume, node, warning });
-  if (location.lost) return fail(describeLoss(state.get(), volume, location));
-  const batch = batchesOn(state.get(), location.nodeId).find(({ members }) =>
-    members.some((member) => member.volume === volume),
-  );
-  // Only a request that names the volume says that its dump has been loaded.
-  const unloaded = findUnloadedDump(batch?.members ?? [], clock.now());
-  if (unloaded !== undefined) return fail(`${volume} was not backed up. ${unloaded}`);
+  const request = { volume: members[0]?.volume ?? "", init: false, isForProject: true };
+  let hasFailedStep = false;
   try {
-    for await (const step of backups.backUp(location.nodeId, { volume, init: false }, { signal }))
+    for await (const step of backups.backUp(self, request, { signal })) {
+      hasFailedStep ||= step.step === "failed";
       if (step.step !== "working") report(step);
+    }
   } catch (error) {
     signal.throwIfAborted();
-    const cause = messageOf(error);
-    // The node's own errors name the data.
-    fail(codeOf(error) === "conflict" ? cause : `Cannot back up ${volume}. ${cause}`);
+    // That error repeats the steps.
+    if (hasFailedStep && codeOf(error) === "conflict") return;
+    report({
+      step: "failed",
+      volume: name,
+      warning: `Cannot back up ${name}. ${messageOf(error)}`,
+    });
   }
 }

@@ -10,9 +10,11 @@ import {
   diskStatusSchema,
 } from "../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, Wakeup } from "../../../lib/index.ts";
+import { nodeIdSchema } from "../../../model/state/fsm/id-schemas.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/rpc.ts";
 import { serveVolumeRpc } from "../../volumes/io/volume-rpc.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
+import { serveBackupParts } from "./backup-sessions.ts";
 import type { NodeBackups } from "./node-backups.ts";
 
 const backupsPerResponse = 200;
@@ -35,7 +37,12 @@ const protocols = {
   },
   backUp: {
     id: "/skein/backup-create/1",
-    request: named.extend({ init: z.boolean() }),
+    request: named.extend({
+      init: z.boolean(),
+      isForProject: z.boolean().optional(),
+      node: nodeIdSchema.optional(),
+      within: z.array(z.string()).readonly().optional(),
+    }),
     response: backupStepSchema,
   },
   restore: {
@@ -73,6 +80,7 @@ const inspectProtocol = unaryProtocol({
 export type BackupContext = BackupDeps & { readonly backups: ReturnType<typeof serveBackups> };
 
 export function serveBackups(deps: BackupDeps, load: () => Promise<NodeBackups>) {
+  serveBackupParts(deps, async (options) => (await load()).openPart(options));
   return {
     inspect: serveUnary(deps, inspectProtocol, async ({ name }, options) =>
       (await import("./inspect-data.ts")).inspectOwnData(deps, name, options),
@@ -81,9 +89,9 @@ export function serveBackups(deps: BackupDeps, load: () => Promise<NodeBackups>)
       const backups = await (await load()).list(request, options);
       while (backups.length > 0) yield backups.splice(0, backupsPerResponse);
     }),
-    backUp: serveVolumeRpc(deps, protocols.backUp, ({ volume, init }, options) =>
+    backUp: serveVolumeRpc(deps, protocols.backUp, ({ volume, ...request }, options) =>
       streamSteps(deps, volume, options, async (reporting) =>
-        (await load()).backUp(volume, { ...reporting, init }),
+        (await load()).backUp(volume, { ...request, ...reporting }),
       ),
     ),
     restore: serveVolumeRpc(deps, protocols.restore, (request, options) =>

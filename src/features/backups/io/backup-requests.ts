@@ -19,15 +19,11 @@ import {
   restoreSpecOf,
   volumeBackups,
 } from "../../../model/state/backups/volume-backups.ts";
-import {
-  type ClusterNode,
-  describeLoss,
-  nodeName,
-  recordNameOf,
-} from "../../../model/state/index.ts";
+import { type ClusterNode, nodeName, recordNameOf, storageOf } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { findNode, listNodeVolumes, refuseExistingVolume } from "../../volumes/io/find-volumes.ts";
 import { asApiError, isNodeDown } from "../../volumes/io/volume-rpc.ts";
+import { findProject, listProjects } from "../batches.ts";
 import { chooseBackup, requireRecordedBackup } from "../choose-backup.ts";
 import { isBackupOf, toBackupSubject } from "../claim-backups.ts";
 import { chooseRestoreTarget } from "../restore-target.ts";
@@ -50,13 +46,20 @@ export async function listBackups(
   };
 }
 
-/** Backs up every replica's data, even if that of another fails. */
+/** Backs up the volume's project. Other data that fails gets the step `failed`. */
 export async function* backUpVolume(
   context: BackupContext,
-  { params: { volume }, body: { node, init = false }, signal }: RouteRequest<"backupVolume">,
+  { params, body, within, signal }: RouteRequest<"backupVolume">,
 ): AsyncGenerator<BackupStep> {
+  const { node, init = false, project: isForProject } = body;
   await context.catchUp({ signal });
   const state = context.state.get();
+  // The volume that stands for a project may have no backups itself.
+  const owner = storageOf(state).get(params.volume)?.namespace;
+  const project = isForProject
+    ? (listProjects(state).find(({ name }) => name === owner) ?? findProject(state, params.volume))
+    : undefined;
+  const volume = project?.members[0]?.volume ?? params.volume;
   if (backupSpecOf(state, volume) === undefined)
     throw new ApiError(
       "invalid",
@@ -64,30 +67,17 @@ export async function* backUpVolume(
     );
   if (state.clusterBackup?.isPaused) throw new ApiError("conflict", pausedMessage);
   const only = node === undefined ? undefined : findNode(context, node).id;
-  const locations = volumeBackups(state)
-    .filter(
-      (each) => each.volume === volume && each.location.nodeId === (only ?? each.location.nodeId),
-    )
-    .map(({ location }) => location);
-  if (locations.length === 0)
+  const scope = project?.members ?? volumeBackups(state).filter((each) => each.volume === volume);
+  if (!scope.some(({ location }) => location.nodeId === (only ?? location.nodeId)))
     throw new ApiError(
       "not_found",
       `${volume} has no data on ${node ?? "any node"}. See: skein volume locations`,
     );
-  const failures: string[] = [];
-  for (const location of locations) {
-    try {
-      if (location.lost)
-        throw new Error(
-          `Cannot back up ${volume}: ${describeLoss(state, volume, location)}. See: skein volume locations`,
-        );
-      yield* context.backups.backUp(location.nodeId, { volume, init }, { signal });
-    } catch (error) {
-      signal.throwIfAborted();
-      failures.push(messageOf(error));
-    }
-  }
-  if (failures.length > 0) throw new ApiError("conflict", failures.join("\n"));
+  yield* context.backups.backUp(
+    context.self,
+    { volume, init, isForProject, node: only, within },
+    { signal },
+  );
   yield { step: "done", volume, node: context.local.node };
 }
 

@@ -11,14 +11,15 @@ import type { LiveData } from "../../volumes/io/databases/live-data.ts";
 
 export type LiveRead = { readonly data: LiveData; readonly capture: Capture };
 
-export function labelLiveRead({ isIdle, copy, database }: Capture) {
+export function labelLiveRead({ isIdle, copy, isLinked, database }: Capture) {
   if (isIdle) return { method: "stopped" };
-  return { method: copy ? "paused" : "live", ...(database && { database }) };
+  return { method: copy && !isLinked ? "paused" : "live", ...(database && { database }) };
 }
 
 /** The status of a backup whose files were in use. */
-export function describeLiveRead({ copy, hasDump }: Capture) {
-  if (copy === undefined) return { isLive: true, hasDump: hasDump || undefined } as const;
+export function describeLiveRead({ copy, isLinked, hasDump }: Capture) {
+  if (copy === undefined || isLinked)
+    return { isLive: true, hasDump: hasDump || undefined } as const;
   return { wasPaused: true } as const;
 }
 

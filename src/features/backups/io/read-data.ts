@@ -112,6 +112,7 @@ export async function uploadData(
     path,
     extraPaths,
     parent,
+    ignoresCtime: live?.capture.ignoresCtime,
     onProgress,
   };
   return { ...content, ...(await repository.backup(request, options)) };

@@ -57,6 +57,14 @@ export function updateStatus(
   return commit(deps, { volume, before, status }, options);
 }
 
+/** Says that the last backup is of data that has been replaced. */
+export async function markOutdated(deps: BackupDeps, volume: string, options: Abortable) {
+  const status = currentStatus(deps, volume);
+  if (status === undefined) return;
+  const sinceMs = Math.max(deps.clock.now(), (status.success?.atMs ?? 0) + 1);
+  await updateStatus(deps, { volume, status }, { sinceMs }, options);
+}
+
 export function toFailure({ clock }: BackupDeps, error: unknown) {
   return { atMs: clock.now(), error: messageOf(error).slice(0, maxBackupErrorLength) };
 }

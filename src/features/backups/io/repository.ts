@@ -68,6 +68,8 @@ type BackupRequest = Labels & {
   readonly extraPaths?: readonly string[];
   /** The snapshot whose unchanged files are not read again. */
   readonly parent?: string | undefined;
+  /** A file counts as unchanged if only its ctime differs from the parent's. */
+  readonly ignoresCtime?: boolean | undefined;
   /** Called every few seconds with the size of the files that are done. */
   readonly onProgress?: ((bytes: number) => void) | undefined;
 };
@@ -184,6 +186,7 @@ export class Repository {
     const args = [
       ...backupArguments(request),
       parent === undefined ? "--force" : `--parent=${parent}`,
+      ...(request.ignoresCtime ? ["--ignore-ctime"] : []),
       `./${basename(path)}`,
       ...extraPaths,
     ];

@@ -10,6 +10,8 @@ import type { StorageRecords } from "../../../model/state/volumes/storage-record
 import type { BackupDeps } from "./backup-deps.ts";
 import { serveBackups } from "./backup-peers.ts";
 import { databaseRestoreHandlers } from "./databases/restore-handlers.ts";
+import type { NodeBackups } from "./node-backups.ts";
+import { noteReplacedData } from "./note-replaced-data.ts";
 import { volumeBackupHandlers } from "./volume-backup-handlers.ts";
 
 /** A backup may start up to this late. */
@@ -17,7 +19,10 @@ const pollMs = 30_000;
 
 export function startBackups(deps: BackupDeps) {
   const { state, self, isSettled, clock, logger } = deps;
-  const load = lazy(async () => new (await import("./node-backups.ts")).NodeBackups(deps));
+  const load = lazy(
+    async (): Promise<NodeBackups> =>
+      new (await import("./node-backups.ts")).NodeBackups(deps, context.backups.backUp),
+  );
   const hasWork = () =>
     isSettled.get() &&
     !state.get().clusterBackup?.isPaused &&
@@ -36,6 +41,7 @@ export function startBackups(deps: BackupDeps) {
   });
   const running = new AsyncDisposableStack();
   running.use(controller);
+  running.use(noteReplacedData(deps, load));
   running.use(
     runWhile({
       name: "the copies of databases before updates",

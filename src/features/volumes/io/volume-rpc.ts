@@ -61,7 +61,11 @@ export function isNodeDown({ self, observations }: VolumeDeps, node: NodeId): bo
  * Aborts when the node is marked failed, or on disposal. A severed connection raises no error by
  * itself.
  */
-function whileAlive(deps: VolumeDeps, node: NodeId, options: Abortable): Abortable & Disposable {
+export function whileAlive(
+  deps: VolumeDeps,
+  node: NodeId,
+  options: Abortable,
+): Abortable & Disposable {
   const controller = new AbortController();
   const signal = AbortSignal.any([options.signal, controller.signal]);
   whenCell(deps.observations, () => isNodeDown(deps, node), { signal }).then(

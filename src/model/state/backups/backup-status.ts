@@ -26,7 +26,7 @@ export const backupStatusSchema = z.object({
   repository: z.string(),
   /** Known once the repository was opened. It shows when one has vanished or was replaced. */
   repositoryId: id.optional(),
-  /** Since when backups to this repository are expected. */
+  /** Since when backups of this data are expected. A restore or an import moves it past `success`. */
   sinceMs: z.number(),
   /** `atMs` is the time of the data, not of the upload's end. */
   success: z

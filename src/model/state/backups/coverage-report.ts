@@ -18,6 +18,7 @@ import { recentDrop } from "./size-drop.ts";
 import {
   type BackupSchedule,
   dataCoverage,
+  isOutdated,
   isOverdue,
   nextBackupMs,
   volumeBackups,
@@ -144,6 +145,7 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
   const notes = [
     location.lost && "the data is lost",
     problem,
+    isOutdated(status) && "replaced since its last backup",
     unloaded && "waits until its restored dump is loaded",
     recentDrop(status, nowMs) && "has shrunk sharply",
     method === "live" &&
@@ -151,7 +153,7 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
     method === "dump" && "with a dump",
   ];
   const verdict = {
-    state: success ? "backed_up" : "pending",
+    state: success && !isOutdated(status) ? "backed_up" : "pending",
     repository: spec.repository,
     lastBackup: toLastBackup(status),
     ...(!isPaused && !location.lost && { schedule: spec }),
@@ -198,10 +200,8 @@ function findMethod(
   return hasDatabase && !spec.acceptsLive ? "paused" : "live";
 }
 
+/** It names no volume, so that one line serves for all. */
 function describeLiveRemedy(backup: VolumeBackup): string {
-  const snapshots =
-    backup.kind === "volume"
-      ? "give it a dump (`x-backup.before`, or `skein/backupBefore`) or snapshots (`x-copies: 1`, or `skein/copies=1` on its PersistentVolume), or "
-      : "";
-  return `If it holds a database that Skein does not recognize, ${snapshots}${describeStopRemedy(backup)}`;
+  const stop = describeStopRemedy({ ...backup, name: "NAME" });
+  return `If it holds a database that Skein does not recognize, ${stop}`;
 }

@@ -131,6 +131,11 @@ export function nextBackupMs(
   return parsed.kind === "valid" ? nextDueMs(parsed.cron, timezone, afterMs) : undefined;
 }
 
+/** Whether a restore or an import has replaced the data since its last backup. */
+export function isOutdated(status: BackupStatus | undefined): boolean {
+  return status?.success !== undefined && status.sinceMs > status.success.atMs;
+}
+
 /** Whether the last backup is dated in the future. */
 export function isDatedAhead(
   status: Pick<BackupStatus, "success"> | undefined,

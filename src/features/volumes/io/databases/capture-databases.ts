@@ -1,22 +1,22 @@
 // Prepares the data of running databases for a backup or an export. See docs/design/storage.md.
 
-import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
 import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
 import { stagedCopiesPath } from "../../../../node/paths.ts";
+import { pauseLimitMs, pauseTogether } from "../../pause-together.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
-import { pauseLimitMs } from "./copy-paused.ts";
-import { dumpDatabase } from "./dump-database.ts";
+import { LocalParty } from "./copy-paused.ts";
+import { canDump, dumpDatabase } from "./dump-database.ts";
 import {
   type DatabaseGroup,
   groupDatabases,
   type InspectedData,
   inspectLiveData,
 } from "./group-databases.ts";
-import { type LiveData, listWriters, runsDatabase } from "./live-data.ts";
+import { type LiveData, listWriters, listWritingContainers, runsDatabase } from "./live-data.ts";
 import { selectSqliteFiles } from "./sqlite-overlay.ts";
-import { stageFiles } from "./staging.ts";
+import { type StagedCopy, stageFiles } from "./staging.ts";
 import type { Tree } from "./walk-tree.ts";
 
 /** How to read some data. Without `copy` and `error`, it is read in place. */
@@ -26,6 +26,10 @@ export type Capture = {
   readonly database?: Database["type"] | undefined;
   /** `base` has the data's parts under their absolute paths, for as long as `signal` allows. */
   readonly copy?: Abortable & { readonly base: string };
+  /** `copy` has only hard links, whose contents may change while they are read. */
+  readonly isLinked?: boolean;
+  /** Links have changed the ctimes of its files, and nothing else has. */
+  readonly ignoresCtime?: boolean;
   /** The volume has no copy, but it or another volume of its database has a dump. */
   readonly hasDump?: boolean | undefined;
   /** Set if the database's own tool has written that dump into it. */
@@ -37,7 +41,7 @@ export type Capture = {
 /** An error whose message has only the cause. The remedy depends on what reads the data. */
 export class InconsistentDataError extends Error {}
 
-type Options = Abortable & {
+export type CaptureOptions = Abortable & {
   /** Takes what deletes the copies and dumps. */
   readonly held: AsyncDisposableStack;
   readonly onStep?: (step: "staging" | "dumping", volume: string) => void;
@@ -50,18 +54,20 @@ const maxOptionalCopyBytes = 2 * 2 ** 30;
 export async function captureDatabases(
   deps: VolumeDeps,
   all: readonly LiveData[],
-  options: Options,
+  options: CaptureOptions,
 ): Promise<ReadonlyMap<string, Capture>> {
   const inspected = await Array.fromAsync(all, (data) => inspectLiveData(deps, data, options));
-  const captures = new Map<string, Capture>();
-  for (const { volume, writers, found, hasDump } of inspected)
-    captures.set(volume, { isIdle: writers.length === 0, database: found[0]?.type, hasDump });
+  const captures = new Map(inspected.map((data) => [data.volume, describeInPlace(data)]));
   for (const group of groupDatabases(deps, inspected)) {
-    const describe = await captureGroup(deps, group, options);
-    for (const { volume, found } of group.members)
-      captures.set(volume, { isIdle: false, database: found[0]?.type, ...describe(volume) });
+    const database = await DatabaseCapture.open(deps, group, options);
+    await database.captureAlone();
+    for (const [volume, capture] of await database.finish()) captures.set(volume, capture);
   }
   return captures;
+}
+
+export function describeInPlace({ writers, found, hasDump }: InspectedData): Capture {
+  return { isIdle: writers.length === 0, database: found[0]?.type, hasDump };
 }
 
 /** Whether a database has started on data that was read in place because it was idle. */
@@ -74,25 +80,112 @@ export function hasDatabaseStarted(
   return listWriters(deps, data).some((task) => database !== undefined || runsDatabase(deps, task));
 }
 
-async function captureGroup(
+/** Gets the files of one database from one instant, or else a dump of it. */
+export class DatabaseCapture {
+  readonly group: DatabaseGroup;
+  /** The trees of each volume. Of large data with SQLite, they select only its files. */
+  readonly volumes = new Map<string, readonly Tree[]>();
+  readonly #deps: VolumeDeps;
+  readonly #options: CaptureOptions;
+  #staged: StagedCopy | undefined;
+  /** Why it has no copy. */
+  #cause: string | undefined;
+  #dump: ((volume: string) => Partial<Capture>) | undefined;
+
+  private constructor(deps: VolumeDeps, group: DatabaseGroup, options: CaptureOptions) {
+    this.#deps = deps;
+    this.group = group;
+    this.#options = options;
+  }
+
+  static async open(deps: VolumeDeps, group: DatabaseGroup, options: CaptureOptions) {
+    const capture = new DatabaseCapture(deps, group, options);
+    await capture.#attempt(async () => {
+      for (const member of group.members)
+        capture.volumes.set(member.volume, await listTrees(member, { ...group, ...options }));
+    });
+    return capture;
+  }
+
+  /** Whether a dump stands in for its files. */
+  get isDumped(): boolean {
+    return this.#dump !== undefined;
+  }
+
+  /** Begins the copy, once. Returns undefined if there can be none. */
+  async stage(): Promise<StagedCopy | undefined> {
+    const [deps, { members }] = [this.#deps, this.group];
+    const { held, onStep } = this.#options;
+    await this.#attempt(async () => {
+      if (this.#staged !== undefined) return;
+      onStep?.("staging", members[0]?.volume ?? "");
+      const hasDump = members.some((member) => member.hasDump);
+      const request = {
+        parent: stagedCopiesPath(deps.dataDirectory),
+        volumes: this.volumes,
+        listContainers: (options: Abortable) => listWritingContainers(deps, members, options),
+        limitMs: pauseLimitMs,
+        maxBytes: hasDump ? maxOptionalCopyBytes : undefined,
+        isOptional: hasDump || canDump(deps, this.group),
+      };
+      this.#staged = held.use(await stageFiles(deps, request, this.#options));
+    });
+    return this.#staged;
+  }
+
+  /** Pauses only its own writers. */
+  async captureAlone(): Promise<void> {
+    const staged = await this.stage();
+    await this.#attempt(async () => {
+      await using party = new LocalParty(this.#deps, staged ? [staged] : []);
+      const problem = await pauseTogether(this.#deps.clock, [party], this.#options);
+      if (problem !== undefined) throw new Error(problem);
+    });
+    await this.#dumpIfUncopied();
+  }
+
+  /** Follows a capture, alone or with other data. */
+  async finish(restOf?: Parameters<StagedCopy["finish"]>[0]): Promise<Map<string, Capture>> {
+    await this.#attempt(async () => await this.#staged?.finish(restOf));
+    await this.#dumpIfUncopied();
+    const staged = this.#staged;
+    const describe = ({ volume, found }: InspectedData): Capture => ({
+      isIdle: false,
+      database: found[0]?.type,
+      ...(staged && { copy: { base: staged.baseOf(volume), signal: staged.signal } }),
+      ...this.#dump?.(volume),
+    });
+    return new Map(this.group.members.map((member) => [member.volume, describe(member)]));
+  }
+
+  /** Runs a step of the copy, unless one has failed. A failure frees the room for a dump. */
+  async #attempt(step: () => Promise<void>): Promise<void> {
+    if (this.#cause !== undefined) return;
+    try {
+      await step();
+    } catch (error) {
+      this.#options.signal.throwIfAborted();
+      this.#cause = messageOf(error).replace(/\.?$/, ".");
+      const volumes = this.group.members.map(({ volume }) => volume);
+      this.#deps.logger.warn({ volumes, cause: this.#cause }, "cannot copy a database in a pause");
+      await this.#staged?.[Symbol.asyncDispose]();
+      this.#staged = undefined;
+    }
+  }
+
+  async #dumpIfUncopied(): Promise<void> {
+    if (this.#cause === undefined) return;
+    this.#dump ??= await dumpGroup(this.#deps, this.group, this.#cause, this.#options);
+  }
+}
+
+async function dumpGroup(
   deps: VolumeDeps,
   group: DatabaseGroup,
-  { held, onStep, signal }: Options,
+  cause: string,
+  { held, onStep, signal }: CaptureOptions,
 ): Promise<(volume: string) => Partial<Capture>> {
-  const volumes = group.members.map(({ volume }) => volume);
-  const hasDump = group.members.some((member) => member.hasDump);
-  let cause: string;
-  try {
-    onStep?.("staging", volumes[0] ?? "");
-    const maxBytes = hasDump ? maxOptionalCopyBytes : undefined;
-    const staged = held.use(await stageGroup(deps, group, { maxBytes, signal }));
-    return (volume) => ({ copy: { base: staged.baseOf(volume), signal: staged.signal } });
-  } catch (error) {
-    signal.throwIfAborted();
-    cause = messageOf(error).replace(/\.?$/, ".");
-  }
-  deps.logger.warn({ volumes, cause }, "cannot copy a database in a pause");
-  if (hasDump) return () => ({ hasDump });
+  if (group.members.some(({ hasDump }) => hasDump)) return () => ({ hasDump: true });
   try {
     const onStart = (volume: string) => onStep?.("dumping", volume);
     const { command, type, ...dump } = await dumpDatabase(deps, group, { held, onStart, signal });
@@ -103,28 +196,6 @@ async function captureGroup(
     const message = `Its running database cannot be copied. ${cause} Nor can it be dumped. ${messageOf(failure)}`;
     return () => ({ error: new InconsistentDataError(message) });
   }
-}
-
-async function stageGroup(
-  deps: VolumeDeps,
-  { members, hasServer }: DatabaseGroup,
-  { maxBytes, signal }: Abortable & { readonly maxBytes: number | undefined },
-) {
-  const volumes = new Map<string, readonly Tree[]>();
-  for (const member of members)
-    volumes.set(member.volume, await listTrees(member, { hasServer, signal }));
-  const listContainers = async (options: Abortable) => {
-    const writers = members.flatMap((member) => listWriters(deps, member));
-    if (writers.some(({ nodeId }) => nodeId !== deps.self))
-      throw new Error("Tasks on other nodes write to it.");
-    const running = (await deps.runtime.list(options)).filter(
-      (container) => container.state.kind === "running" && !isSandbox(container),
-    );
-    return running.filter(({ taskId }) => writers.some(({ id }) => id === taskId));
-  };
-  const parent = stagedCopiesPath(deps.dataDirectory);
-  const request = { parent, volumes, maxBytes, listContainers, limitMs: pauseLimitMs };
-  return await stageFiles(deps, request, { signal });
 }
 
 function listTrees(

@@ -25,11 +25,30 @@ export async function collectAttributes(
   { root, only, attributes }: StagedTree,
   options: Abortable,
 ): Promise<void> {
-  const guard = await findLinkGuard([root], options);
-  const signal = timeoutSignal(timeoutMs, options.signal);
   const parent = dirname(attributes);
   await mkdir(parent, { recursive: true });
-  const run = async (command: readonly string[], paths: readonly string[] = []) => {
+  const run = await openTree(root, options);
+  if (only === undefined) return await run([...copyCommand, "-T", root, attributes]);
+  const directories = new Set(only.flatMap((path) => withAncestors(path).slice(0, -1)));
+  await run(["sh", "-c", copyDirectories, parent], [...directories]);
+  await run(["sh", "-c", copyFiles, parent], only);
+}
+
+/** Gives those of a tree's directories to the same paths under `copy`, which has the root's name. */
+export async function copyDirectoryAttributes(
+  { root, copy }: Pick<StagedTree, "root" | "copy">,
+  directories: readonly string[],
+  options: Abortable,
+): Promise<void> {
+  const run = await openTree(root, options);
+  await run(["sh", "-c", copyDirectories, dirname(copy)], directories);
+}
+
+/** Returns what runs a command on a tree in use, with paths of the tree as its input. */
+async function openTree(root: string, options: Abortable) {
+  const guard = await findLinkGuard([root], options);
+  const signal = timeoutSignal(timeoutMs, options.signal);
+  return async (command: readonly string[], paths: readonly string[] = []) => {
     async function* input() {
       for (const path of paths) yield pathIn(basename(root), `${path}\0`);
     }
@@ -43,10 +62,6 @@ export async function collectAttributes(
       if (signal.aborted || !lines.every((line) => vanished.test(line))) throw error;
     });
   };
-  if (only === undefined) return await run([...copyCommand, "-T", root, attributes]);
-  const directories = new Set(only.flatMap((path) => withAncestors(path).slice(0, -1)));
-  await run(["sh", "-c", copyDirectories, parent], [...directories]);
-  await run(["sh", "-c", copyFiles, parent], only);
 }
 
 /** Gives them to the copy, once `attributes` has nothing else than the copy should. */

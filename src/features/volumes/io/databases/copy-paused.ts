@@ -1,11 +1,11 @@
-// Brings a mirror to one instant: passes while the writers run, and a last one while they are paused.
+// Brings copies to one instant: passes while the writers run, and a last one while they are paused.
 
-import type { ContainerPauses } from "../../../../agent/runtime/container-pauses.ts";
+import type { ContainerPauses, Pause } from "../../../../agent/runtime/container-pauses.ts";
 import { type Container, formatEngineName } from "../../../../agent/runtime/index.ts";
 import { readIfPresent } from "../../../../agent/runtime/io/process/process-supervisor.ts";
-import { type Abortable, backoffMs, type Clock, type Logger } from "../../../../lib/index.ts";
+import type { Abortable, Clock, Logger } from "../../../../lib/index.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
-import type { MirrorThread } from "./mirror-thread.ts";
+import { findFirst, type PauseParty, pauseLimitMs } from "../../pause-together.ts";
 
 export type PauseDeps = {
   readonly runtime: { readonly pauses?: ContainerPauses | undefined };
@@ -13,72 +13,117 @@ export type PauseDeps = {
   readonly logger: Logger;
 };
 
-export type Writers = {
-  /** The running containers that may write to the files. */
-  listContainers(options: Abortable): Promise<readonly Container[]>;
-  readonly limitMs: number;
+/** The running containers that may write to some files. */
+export type ListContainers = (options: Abortable) => Promise<readonly Container[]>;
+
+/** Data that is brought to the instant of a pause. */
+export type Copier = {
+  readonly listContainers: ListContainers;
+  /** Catches up while the writers run. Returns whether a pause can be enough for the rest. */
+  settle(containers: readonly Container[], options: Abortable): Promise<boolean>;
+  /** Runs in the pause. Returns a path that has changed nevertheless. */
+  capture(options: Abortable): Promise<string | undefined>;
+  /** Runs after it. Returns why the copy is not from that instant. */
+  verify?(options: Abortable): Promise<string | undefined>;
 };
 
-/** No pause is longer. With the time to stop and to catch up, a commit waits for less than 2 s. */
-export const pauseLimitMs = 1_500;
+/** Covers coarse timestamps, and a write that is dated when it begins and then waits for the disk. */
+export const settleMs = 10_000;
 
-const maxAttempts = 3;
 const maxPassesPerAttempt = 4;
 /** A pass is up to this much faster without the load of the writers. */
 const pauseSpeedup = 4;
-/** Covers coarse timestamps, and a write that is dated when it begins and then waits for the disk. */
-const settleMs = 10_000;
 
-/** @throws Error that says why no pause was enough. */
-export async function copyPaused(
-  deps: PauseDeps,
-  mirror: Pick<MirrorThread, "call">,
-  writers: Writers,
-  options: Abortable,
-): Promise<void> {
-  for (let attempt = 1; ; attempt += 1) {
-    const containers = await writers.listContainers(options);
-    const problem = await tryPause(deps, mirror, { ...writers, containers }, options);
-    if (problem === undefined) return;
-    if (attempt === maxAttempts) throw new Error(problem);
-    const delayMs = backoffMs(attempt - 1, { initialMs: writers.limitMs, maxMs: 10_000 });
-    await deps.clock.sleep(delayMs, options);
+/** Pauses the writers of this node's copiers. Disposal ends a pause that was left unused. */
+export class LocalParty implements PauseParty, AsyncDisposable {
+  readonly #deps: PauseDeps;
+  readonly #copiers: readonly Copier[];
+  readonly #limitMs: number;
+  #containers: readonly Container[] = [];
+  #pause: Pause | undefined;
+  #startMs = 0;
+
+  constructor(deps: PauseDeps, copiers: readonly Copier[], limitMs = pauseLimitMs) {
+    this.#deps = deps;
+    this.#copiers = copiers;
+    this.#limitMs = limitMs;
+  }
+
+  async settle(options: Abortable): Promise<string | undefined> {
+    const problem = await findFirst(this.#copiers, async (copier) => {
+      const containers = await copier.listContainers(options);
+      const refusal = findPauseRefusal(this.#deps, containers);
+      if (refusal !== undefined) return refusal;
+      const fits = await copier.settle(containers, options);
+      return fits || containers.length === 0 ? undefined : this.#describeTooSlow();
+    });
+    return problem ?? (await this.#listContainers(options));
+  }
+
+  async pause({ signal }: Abortable): Promise<void> {
+    const { runtime, clock } = this.#deps;
+    this.#startMs = clock.monotonic();
+    if (this.#containers.length === 0) return;
+    this.#pause = await runtime.pauses?.pause(this.#containers, { limitMs: this.#limitMs, signal });
+  }
+
+  async capture(options: Abortable): Promise<string | undefined> {
+    const problem = await this.#captureAndResume(options);
+    return problem ?? (await findFirst(this.#copiers, (copier) => copier.verify?.(options)));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const pause = this.#pause;
+    this.#pause = undefined;
+    await pause?.[Symbol.asyncDispose]();
+  }
+
+  /** A task may have started during the passes. */
+  async #listContainers(options: Abortable): Promise<string | undefined> {
+    const lists = await Array.fromAsync(this.#copiers, (copier) => copier.listContainers(options));
+    this.#containers = [...new Map(lists.flat().map((each) => [each.id, each])).values()];
+    return findPauseRefusal(this.#deps, this.#containers);
+  }
+
+  async #captureAndResume(options: Abortable): Promise<string | undefined> {
+    const { clock, logger } = this.#deps;
+    if (this.#pause?.isHeld() === false) return this.#describeTooSlow();
+    const changed = await findFirst(this.#copiers, (copier) => copier.capture(options));
+    const isHeld = this.#pause?.isHeld() !== false;
+    const pauseMs = Math.round(clock.monotonic() - this.#startMs);
+    logger.info({ pauseMs, isHeld }, "copied in a pause");
+    if (!isHeld) return this.#describeTooSlow();
+    return changed && `Something besides this node's tasks writes to ${changed}.`;
+  }
+
+  #describeTooSlow(): string {
+    return `Its changes cannot be copied in a pause of ${formatSeconds(this.#limitMs)}.`;
   }
 }
 
-async function tryPause(
-  { runtime: { pauses }, clock, logger }: PauseDeps,
-  mirror: Pick<MirrorThread, "call">,
-  { containers, limitMs }: Writers & { readonly containers: readonly Container[] },
-  { signal }: Abortable,
-): Promise<string | undefined> {
+export function findPauseRefusal(
+  { runtime: { pauses } }: PauseDeps,
+  containers: readonly Container[],
+): string | undefined {
   const refusing = containers.find((container) => !pauses?.canPause(container));
-  if (refusing)
-    return `The daemon cannot pause ${formatEngineName(refusing.labels)}: that takes root on the host, and a container without a kernel of its own.`;
-  const tooSlow = `Its changes cannot be copied in a pause of ${formatSeconds(limitMs)}.`;
+  if (refusing === undefined) return undefined;
+  return `The daemon cannot pause ${formatEngineName(refusing.labels)}: that takes root on the host, and a container without a kernel of its own.`;
+}
+
+/** Repeats a pass while it gets shorter. Returns whether one more may fit into a pause. */
+export async function repeatPass(
+  clock: Clock,
+  limitMs: number,
+  pass: () => Promise<void>,
+): Promise<boolean> {
   let passMs = Infinity;
   for (let count = 0; count < maxPassesPerAttempt && passMs > limitMs / 10; count += 1) {
-    // The order matters: a file that is mapped after this time gets a later timestamp.
-    const settledBeforeMs = Date.now() - settleMs;
-    const mapped = await findMappedInodes(pauses, containers);
     const [lastMs, startMs] = [passMs, clock.monotonic()];
-    await mirror.call("update", { signal }, { mapped, settledBeforeMs, isFinal: false });
+    await pass();
     passMs = clock.monotonic() - startMs;
     if (passMs > 0.75 * lastMs) break;
   }
-  if (containers.length > 0 && passMs > pauseSpeedup * limitMs) return tooSlow;
-
-  const startMs = clock.monotonic();
-  await using pause =
-    containers.length > 0 ? await pauses?.pause(containers, { limitMs, signal }) : undefined;
-  if (pause?.isHeld() === false) return tooSlow;
-  const finalPass = { mapped: new Set<bigint>(), settledBeforeMs: 0, isFinal: true };
-  await mirror.call("update", { signal }, finalPass);
-  const changed = await mirror.call("findChange", { signal });
-  const isHeld = pause?.isHeld() !== false;
-  logger.info({ pauseMs: Math.round(clock.monotonic() - startMs), isHeld }, "copied in a pause");
-  if (!isHeld) return tooSlow;
-  return changed && `Something besides this node's tasks writes to ${changed}.`;
+  return passMs <= pauseSpeedup * limitMs;
 }
 
 /** A write to a page that is already dirty changes no timestamp. */

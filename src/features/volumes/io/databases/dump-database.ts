@@ -31,6 +31,14 @@ const serverPatterns = [
   ["mongodb", /mongo/i],
 ] as const;
 
+export function canDump(deps: VolumeDeps, group: DatabaseGroup): boolean {
+  try {
+    return listSites(deps, group).length === 1;
+  } catch {
+    return false;
+  }
+}
+
 /** @throws Error unless one dump has all databases of the group. */
 export async function dumpDatabase(deps: VolumeDeps, group: DatabaseGroup, options: Options) {
   const [site, other] = listSites(deps, group);

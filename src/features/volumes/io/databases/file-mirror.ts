@@ -1,7 +1,6 @@
 // Keeps copies of files that are being written, and updates them in passes.
 
 import {
-  type BigIntStats,
   closeSync,
   constants,
   fdatasyncSync,
@@ -14,7 +13,8 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { type Entry, pin, type Tree, walkTree } from "./walk-tree.ts";
+import { inodeOf, stampOf, type TreeListing } from "./tree-listing.ts";
+import { pin, type Tree, type Visit, walkTree } from "./walk-tree.ts";
 
 export type Pass = {
   /** The inode numbers of the files that a process had mapped just before the pass. */
@@ -23,15 +23,6 @@ export type Pass = {
   readonly settledBeforeMs: number;
   /** Does nothing that can wait. */
   readonly isFinal: boolean;
-};
-
-/** `copy` is the path of a regular file's content. Hard links share it. */
-export type MirroredEntry = Entry & { readonly copy?: string };
-
-type Copy = {
-  readonly path: string;
-  /** Set if every later write is certain to change it. */
-  stamp?: string | undefined;
 };
 
 /** Both chunks stay in the processor's cache while they are compared. */
@@ -46,73 +37,115 @@ const typesWithTimelyStamps = new Set([0xef53, 0x58465342, 0x9123683e]);
 export class FileMirror {
   readonly #directory: string;
   readonly #trees: readonly Tree[];
-  /** By inode, so that a renamed file is not copied again. */
-  #copies = new Map<string, Copy>();
-  #entries: readonly (readonly MirroredEntry[])[] = [];
+  /**
+   * By inode, which names the copy, so that a renamed file is not copied again. It has the file's
+   * stamp if every later write is certain to change that.
+   */
+  #copies = new Map<string, string | undefined>();
+  readonly #listings: Map<string, string>[];
+  /** For each tree, the files of the last full pass whose stamps prove nothing. */
+  readonly #recent: string[][];
   readonly #chunks = [Buffer.alloc(chunkBytes), Buffer.alloc(chunkBytes)] as const;
 
   constructor(directory: string, trees: readonly Tree[]) {
     this.#directory = directory;
     this.#trees = trees;
+    this.#listings = trees.map(() => new Map());
+    this.#recent = trees.map(() => []);
   }
 
   /** What the last pass has found in each tree. */
-  get entries(): readonly (readonly MirroredEntry[])[] {
-    return this.#entries;
+  get listings(): readonly TreeListing[] {
+    return this.#listings;
   }
 
-  /** The disk space that the files take. */
-  measure(): number {
+  /** The disk space that the files take, and the CPU time of a walk, which no cold cache prolongs. */
+  measure(): { readonly bytes: number; readonly walkMs: number } {
+    const start = process.threadCpuUsage();
     const visits = this.#trees.values().flatMap(walkTree);
-    return visits.reduce((bytes, { stats }) => bytes + Number(stats.blocks) * 512, 0);
+    const bytes = visits.reduce((sum, { stats }) => sum + Number(stats.blocks) * 512, 0);
+    const { user, system } = process.threadCpuUsage(start);
+    return { bytes, walkMs: (user + system) / 1_000 };
   }
 
   update(pass: Pass): void {
     const earlier = this.#copies;
     this.#copies = new Map();
-    this.#entries = this.#trees.map((tree) => {
-      const entries: MirroredEntry[] = [];
-      for (const { at, ...entry } of walkTree(tree)) {
-        const file = entry.stats.isFile() ? this.#updateFile(at, entry.stats, earlier, pass) : {};
-        if (file !== undefined) entries.push({ ...entry, ...file });
+    for (const [index, tree] of this.#trees.entries()) {
+      const listing = new Map<string, string>();
+      const recent: string[] = [];
+      this.#listings[index] = listing;
+      this.#recent[index] = recent;
+      for (const visit of walkTree(tree)) {
+        const stamp = stampOf(visit);
+        if (visit.stats.isFile()) {
+          const inode = inodeOf(visit.stats);
+          if (!this.#copies.has(inode) && !this.#updateFile(visit, stamp, earlier, pass)) continue;
+          earlier.delete(inode);
+          if (this.#copies.get(inode) === undefined) recent.push(visit.path);
+        }
+        listing.set(visit.path, stamp);
       }
-      return entries;
-    });
-    for (const [inode, { path }] of earlier)
-      if (!pass.isFinal && !this.#copies.has(inode)) unlinkSync(path);
+    }
+    if (!pass.isFinal) for (const inode of earlier.keys()) unlinkSync(join(this.#directory, inode));
+  }
+
+  /**
+   * A last pass for trees with too many files to look at in a pause. It reads only those that were
+   * in use. The copy is from that instant if {@link findChange} later finds no other file changed.
+   */
+  updateRecent(pass: Pass): void {
+    for (const [index, { root }] of this.#trees.entries()) {
+      const only = this.#recent[index] ?? [];
+      const unread = new Set(only);
+      for (const visit of walkTree({ root, only })) {
+        const stamp = stampOf(visit);
+        if (!unread.has(visit.path) || !visit.stats.isFile()) continue;
+        if (!this.#updateFile(visit, stamp, this.#copies, pass)) continue;
+        this.#listings[index]?.set(visit.path, stamp);
+        unread.delete(visit.path);
+      }
+      this.#recent[index] = only.filter((path) => !unread.has(path));
+    }
   }
 
   /** A path that has changed since the last pass saw it, or undefined if none has. */
-  findChange(): string | undefined {
+  findChange({ skipsRecent = false } = {}): string | undefined {
     for (const [index, tree] of this.#trees.entries()) {
-      const known = new Map(this.#entries[index]?.map(({ path, stats }) => [path, stampOf(stats)]));
-      for (const { path, stats } of walkTree(tree)) {
-        if (known.get(path) !== stampOf(stats)) return tree.root + path;
-        known.delete(path);
+      const listing = this.#listings[index] ?? new Map();
+      const skipped = new Set(skipsRecent ? this.#recent[index] : []);
+      let count = 0;
+      for (const visit of walkTree(tree)) {
+        if (!skipped.has(visit.path) && listing.get(visit.path) !== stampOf(visit))
+          return tree.root + visit.path;
+        count += 1;
       }
-      const [deleted] = known.keys();
-      if (deleted !== undefined) return tree.root + deleted;
+      if (count !== listing.size) return tree.root;
     }
     return undefined;
   }
 
-  /** Returns undefined if the file is gone. */
-  #updateFile(at: Buffer, seen: BigIntStats, earlier: ReadonlyMap<string, Copy>, pass: Pass) {
+  /** Returns false if the file is gone. */
+  #updateFile(
+    { at, stats: seen }: Visit,
+    stamp: string,
+    earlier: ReadonlyMap<string, string | undefined>,
+    pass: Pass,
+  ): boolean {
     const inode = inodeOf(seen);
-    const linked = this.#copies.get(inode);
-    if (linked) return { copy: linked.path };
-    const copy = earlier.get(inode) ?? { path: join(this.#directory, inode) };
-    if (copy.stamp !== stampOf(seen)) {
-      using file = pin(at);
-      if (!file?.stats.isFile() || inodeOf(file.stats) !== inode) return undefined;
-      if (!earlier.has(inode)) writeFileSync(copy.path, "", { mode: 0o600 });
-      this.#copyChanges(file.path, copy.path, { size: Number(seen.size), ...pass });
-      const isSettled = Number(seen.ctimeMs) < pass.settledBeforeMs && !pass.mapped.has(seen.ino);
-      const isTrusted = isSettled && typesWithTimelyStamps.has(statfsSync(file.path).type);
-      copy.stamp = isTrusted ? stampOf(seen) : undefined;
+    if (earlier.get(inode) === stamp) {
+      this.#copies.set(inode, stamp);
+      return true;
     }
-    this.#copies.set(inode, copy);
-    return { copy: copy.path };
+    using file = pin(at);
+    if (!file?.stats.isFile() || inodeOf(file.stats) !== inode) return false;
+    const copy = join(this.#directory, inode);
+    if (!earlier.has(inode)) writeFileSync(copy, "", { mode: 0o600 });
+    this.#copyChanges(file.path, copy, { size: Number(seen.size), ...pass });
+    const isSettled = Number(seen.ctimeMs) < pass.settledBeforeMs && !pass.mapped.has(seen.ino);
+    const isTrusted = isSettled && typesWithTimelyStamps.has(statfsSync(file.path).type);
+    this.#copies.set(inode, isTrusted ? stamp : undefined);
+    return true;
   }
 
   /** Writes only the blocks that differ, which also keeps holes. */
@@ -162,12 +195,4 @@ function* findDifferences(a: Buffer, b: Buffer) {
     start = end;
   }
   if (start < a.length) yield { start, end: a.length };
-}
-
-function inodeOf({ dev, ino }: BigIntStats): string {
-  return `${dev}-${ino}`;
-}
-
-function stampOf({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string {
-  return `${ino} ${size} ${mtimeNs} ${ctimeNs}`;
 }

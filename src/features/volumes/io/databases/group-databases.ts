@@ -56,6 +56,20 @@ export function groupDatabases(
   return groups;
 }
 
+/** The data in use that belongs to no database. `live` declines the pause of its writers. */
+export function listOtherData(
+  all: readonly InspectedData[],
+  groups: readonly DatabaseGroup[],
+): readonly InspectedData[] {
+  const exempt = all.filter(({ acceptsLive }) => acceptsLive).flatMap(({ writers }) => writers);
+  return all.filter(
+    (data) =>
+      data.writers.length > 0 &&
+      !data.writers.some((task) => includesTask(exempt, task)) &&
+      !groups.some(({ members }) => members.includes(data)),
+  );
+}
+
 function includesTask(tasks: readonly Task[], { id }: Task): boolean {
   return tasks.some((task) => task.id === id);
 }

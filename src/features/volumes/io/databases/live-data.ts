@@ -1,7 +1,9 @@
 // Describes data that tasks may be writing to, and finds those tasks.
 
 import { existsSync } from "node:fs";
+import type { Container } from "../../../../agent/runtime/index.ts";
 import { readMounts } from "../../../../agent/runtime/io/mount-table.ts";
+import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
 import type { VolumeView } from "../../../../api/contract/index.ts";
 import type { Abortable } from "../../../../lib/index.ts";
 import { isDatabase } from "../../../../model/spec/database.ts";
@@ -52,6 +54,21 @@ export function listWriters(deps: VolumeDeps, { name, volume, kind }: DataName):
   return tasksWithVolumes(state, scope).filter(
     (task) => writes(task) && !hasTaskEnded(deps.observations.get(), task),
   );
+}
+
+/** The running containers of those tasks. @throws Error if some are on other nodes. */
+export async function listWritingContainers(
+  deps: VolumeDeps,
+  all: readonly DataName[],
+  options: Abortable,
+): Promise<readonly Container[]> {
+  const writers = all.flatMap((data) => listWriters(deps, data));
+  if (writers.some(({ nodeId }) => nodeId !== deps.self))
+    throw new Error("Tasks on other nodes write to it.");
+  const running = (await deps.runtime.list(options)).filter(
+    (container) => container.state.kind === "running" && !isSandbox(container),
+  );
+  return running.filter(({ taskId }) => writers.some(({ id }) => id === taskId));
 }
 
 /** The names and nodes under which tasks reach the files of some data. */

@@ -1,4 +1,4 @@
-// The worker thread that copies files, so that neither it nor the daemon waits for the other.
+// The worker threads that copy or link files, so that the daemon does not wait for them.
 
 import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
@@ -7,6 +7,8 @@ import { parentPort, Worker, workerData } from "node:worker_threads";
 import { type Abortable, codeOf, raceAbort } from "../../../../lib/index.ts";
 import { finishTree, placeFiles, pruneToEntries } from "./assemble-tree.ts";
 import { FileMirror, type Pass } from "./file-mirror.ts";
+import { type LinkedTree, LinkMirror, type LinkPass } from "./link-mirror.ts";
+import type { TreeListing } from "./tree-listing.ts";
 import type { Tree } from "./walk-tree.ts";
 
 export type StagedTree = Tree & {
@@ -16,27 +18,35 @@ export type StagedTree = Tree & {
   readonly attributes: string;
 };
 
-type Setup = { readonly directory: string; readonly trees: readonly StagedTree[] };
-type Commands = ReturnType<typeof createCommands>;
+type CopySetup = { readonly directory: string; readonly trees: readonly StagedTree[] };
+type Commands = Record<string, (...args: never[]) => unknown>;
 
-export type MirrorThread = ReturnType<typeof startMirrorThread>;
+/** Makes the collector free the stamps of earlier passes. Those of the most files take half of it. */
+const resourceLimits = { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 4 };
 
-const role = "file-mirror";
+export function startMirrorThread(copy: CopySetup) {
+  return startThread<ReturnType<typeof createCopyCommands>>({ copy });
+}
+
+export function startLinkThread(link: readonly LinkedTree[]) {
+  return startThread<ReturnType<typeof createLinkCommands>>({ link });
+}
 
 /**
  * The thread runs this file, which stays a separate chunk in the bundle only if it is imported
  * dynamically. It takes one call at a time, and ends with the first that fails.
  */
-export function startMirrorThread(setup: Setup) {
-  const worker = new Worker(import.meta.filename, { workerData: { role, setup }, execArgv: [] });
+function startThread<Own extends Commands>(mirror: object) {
+  const options = { workerData: { mirror }, execArgv: [], resourceLimits };
+  const worker = new Worker(import.meta.filename, options);
   const failure = new AbortController();
   worker.on("error", (error) => failure.abort(error));
   return {
-    async call<Name extends keyof Commands>(
+    async call<Name extends keyof Own>(
       name: Name,
       { signal }: Abortable,
-      ...args: Parameters<Commands[Name]>
-    ): Promise<ReturnType<Commands[Name]>> {
+      ...args: Parameters<Own[Name]>
+    ): Promise<ReturnType<Own[Name]>> {
       worker.postMessage({ name, args });
       const reply = once(worker, "message");
       const [result] = await raceAbort(reply, AbortSignal.any([signal, failure.signal]));
@@ -46,28 +56,46 @@ export function startMirrorThread(setup: Setup) {
   };
 }
 
-function createCommands({ directory, trees }: Setup) {
+function createCopyCommands({ directory, trees }: CopySetup) {
   mkdirSync(directory);
   const mirror = new FileMirror(directory, trees);
-  const forEachTree = (step: typeof placeFiles, place: "copy" | "attributes") => {
-    for (const [index, tree] of trees.entries()) step(mirror.entries[index] ?? [], tree[place]);
+  const forEachTree = (step: (listing: TreeListing, tree: StagedTree) => void) => {
+    for (const [index, tree] of trees.entries()) step(mirror.listings[index] ?? new Map(), tree);
   };
+  const finalPass = { mapped: new Set<bigint>(), settledBeforeMs: 0, isFinal: true };
   return {
     measure: () => mirror.measure(),
-    update: (pass: Pass) => {
-      using _priority = pass.isFinal ? raisePriority() : undefined;
-      mirror.update(pass);
-    },
-    findChange: () => {
+    update: (pass: Omit<Pass, "isFinal">) => mirror.update({ ...pass, isFinal: false }),
+    captureAll: () => {
       using _priority = raisePriority();
-      return mirror.findChange();
+      mirror.update(finalPass);
+    },
+    captureRecent: () => {
+      using _priority = raisePriority();
+      mirror.updateRecent(finalPass);
+    },
+    findChange: (scope: { readonly skipsRecent: boolean }) => {
+      using _priority = scope.skipsRecent ? undefined : raisePriority();
+      return mirror.findChange(scope);
     },
     placeFiles: () => {
-      forEachTree(placeFiles, "copy");
+      forEachTree((listing, { copy }) => placeFiles(listing, copy, directory));
       rmSync(directory, { recursive: true });
     },
-    pruneAttributes: () => forEachTree(pruneToEntries, "attributes"),
-    finishTrees: () => forEachTree(finishTree, "copy"),
+    pruneAttributes: () =>
+      forEachTree((listing, { attributes }) => pruneToEntries(listing, attributes)),
+    finishTrees: () => forEachTree((listing, { copy }) => finishTree(listing, copy)),
+  };
+}
+
+function createLinkCommands(trees: readonly LinkedTree[]) {
+  const mirrors = trees.map((tree) => new LinkMirror(tree));
+  return {
+    update: (pass: LinkPass & { readonly isFinal?: boolean }) => {
+      using _priority = pass.isFinal ? raisePriority() : undefined;
+      for (const mirror of mirrors) mirror.update(pass);
+    },
+    summarize: () => mirrors.map((mirror) => mirror.summarize()),
   };
 }
 
@@ -84,9 +112,10 @@ function raisePriority(): Disposable | undefined {
   return { [Symbol.dispose]: () => setPriority(earlier) };
 }
 
-if (workerData?.role === role) {
-  const commands = createCommands(workerData.setup);
-  parentPort?.on("message", ({ name, args }: { name: keyof Commands; args: [Pass] }) =>
-    parentPort?.postMessage(commands[name](...args)),
+if (workerData?.mirror) {
+  const { copy, link } = workerData.mirror;
+  const commands: Commands = copy ? createCopyCommands(copy) : createLinkCommands(link);
+  parentPort?.on("message", ({ name, args }: { name: string; args: never[] }) =>
+    parentPort?.postMessage(commands[name]?.(...args)),
   );
 }

@@ -43,6 +43,16 @@ export async function selectSqliteFiles(
   return [...databases].flatMap((path) => [path, ...journalSuffixes.map((end) => path + end)]);
 }
 
+export async function isSmall(root: string, options: Abortable): Promise<boolean> {
+  let [files, bytes] = [0, 0];
+  for await (const { size } of listFiles(root, options)) {
+    files += 1;
+    bytes += size;
+    if (files > maxWholeFiles || bytes > maxWholeBytes) return false;
+  }
+  return true;
+}
+
 async function* listFiles(root: string, options: Abortable) {
   // Files may vanish meanwhile, and the upload reports those that are unreadable.
   const script = `find "$0" -type f -printf '%s /%P\\0' 2>/dev/null; true`;

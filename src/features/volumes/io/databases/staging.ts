@@ -1,72 +1,129 @@
 // Makes a temporary copy of files in use, as they were at one instant.
 
 import { existsSync } from "node:fs";
-import { mkdtemp, realpath } from "node:fs/promises";
+import { mkdtemp, readlink, realpath } from "node:fs/promises";
 import { join } from "node:path";
 import { isPathWithin, readMounts } from "../../../../agent/runtime/io/mount-table.ts";
-import { type Abortable, abortOnDispose, messageOf } from "../../../../lib/index.ts";
+import { type Abortable, abortOnDispose, ignoreCodes, messageOf } from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
-import { formatBytes } from "../../../../lib/units.ts";
+import { formatBytes, formatSeconds } from "../../../../lib/units.ts";
 import { requireFreeSpace } from "../../../../transport/blobs/io/free-space.ts";
 import { applyAttributes, collectAttributes } from "./copy-attributes.ts";
-import { copyPaused, type PauseDeps, type Writers } from "./copy-paused.ts";
+import {
+  type Copier,
+  findMappedInodes,
+  findPauseRefusal,
+  type ListContainers,
+  type PauseDeps,
+  repeatPass,
+  settleMs,
+} from "./copy-paused.ts";
 import { mountOverlay } from "./sqlite-overlay.ts";
 import type { Tree } from "./walk-tree.ts";
 
-type Request = Writers & {
+type Request = {
   /** The directory in which the copy is made. */
   readonly parent: string;
   /** The trees of each volume. */
   readonly volumes: ReadonlyMap<string, readonly Tree[]>;
+  readonly listContainers: ListContainers;
+  readonly limitMs: number;
   readonly maxBytes?: number | undefined;
+  /** The data can be saved in another way, so a copy that is likely to fail is not begun. */
+  readonly isOptional?: boolean | undefined;
 };
 
 /** Disposal deletes it. Its signal aborts if the disk runs low, and it must then be disposed. */
 export type StagedCopy = AsyncDisposable &
-  Abortable & {
+  Abortable &
+  Copier & {
+    /** Builds the trees after a capture. Of a partial one, `restOf` names where the other files are. */
+    finish(restOf?: (volume: string, root: string) => string): Promise<void>;
     /** The directory that has a volume's trees under their absolute paths. */
     baseOf(volume: string): string;
   };
 
+/** A symbolic link in a staging directory, to a part of it that lies on another file system. */
+export const outsideLinkName = "outside";
+/** A pause has two walks, and each does more than the first. */
+const walksPerPause = 2.5;
 /** What stays free for the database, beyond the reserve of the Raft log. */
 const headroomBytes = 256 * 2 ** 20;
 const spaceCheckMs = 250;
 
-/** @throws Error that says why there is no such copy. */
+/** Makes the first pass. @throws Error that says why there can be no such copy. */
 export async function stageFiles(
   deps: PauseDeps,
   request: Request,
   options: Abortable,
 ): Promise<StagedCopy> {
-  const { parent, volumes, maxBytes = Infinity } = request;
+  const { parent, volumes, listContainers, limitMs, maxBytes = Infinity } = request;
+  const writers = await listContainers(options);
+  const refusal = findPauseRefusal(deps, writers);
+  if (refusal !== undefined) throw new Error(refusal);
   await using held = new AsyncDisposableStack();
-  createDirectorySync(parent);
-  const directory = held.adopt(await mkdtemp(join(parent, "copy-")), removeStaged);
+  const directory = await createStagingDirectory(parent, held);
   const baseOf = (volume: string) => join(directory, String([...volumes.keys()].indexOf(volume)));
   const trees = [...volumes].flatMap(([volume, own]) =>
     own.map((tree) => ({
       ...tree,
+      volume,
       copy: baseOf(volume) + tree.root,
       attributes: `${baseOf(volume)}-attributes${tree.root}`,
     })),
   );
   const { startMirrorThread } = await import("./mirror-thread.ts");
-  await using mirror = startMirrorThread({ directory: join(directory, "files"), trees });
-  const bytes = await mirror.call("measure", options);
+  const mirror = held.use(startMirrorThread({ directory: join(directory, "files"), trees }));
+  const { bytes, walkMs } = await mirror.call("measure", options);
   if (bytes > maxBytes) throw new Error(`It is larger than ${formatBytes(maxBytes)}.`);
+  const hasTooManyFiles = walksPerPause * walkMs > limitMs;
+  const tooManyFiles = `It has too many files for a pause of ${formatSeconds(limitMs)}`;
+  if (hasTooManyFiles && request.isOptional) throw new Error(`${tooManyFiles}.`);
   await requireFreeSpace(parent, bytes + headroomBytes);
   const lowSpace = watchFreeSpace(deps, parent, { signal: abortOnDispose(held) });
   const copying = { signal: AbortSignal.any([options.signal, lowSpace]) };
 
-  await copyPaused(deps, mirror, request, copying);
-  for (const tree of trees) await collectAttributes(tree, copying);
-  await mirror.call("placeFiles", copying);
-  await mirror.call("pruneAttributes", copying);
-  for (const tree of trees) await applyAttributes(tree, copying);
-  await mirror.call("finishTrees", copying);
-  for (const tree of trees) if (tree.only) await mountOverlay(tree, directory, copying);
-  return Object.assign(held.move(), { signal: copying.signal, baseOf });
+  const update = async (containers: typeof writers) => {
+    // The order matters: a file that is mapped after this time gets a later timestamp.
+    const settledBeforeMs = Date.now() - settleMs;
+    const mapped = await findMappedInodes(deps.runtime.pauses, containers);
+    await mirror.call("update", copying, { mapped, settledBeforeMs });
+  };
+  const ofAllFiles: Omit<Copier, "listContainers"> = {
+    settle: (containers) => repeatPass(deps.clock, limitMs, () => update(containers)),
+    capture: async () => {
+      await mirror.call("captureAll", copying);
+      return await mirror.call("findChange", copying, { skipsRecent: false });
+    },
+  };
+  const ofRecentFiles: Omit<Copier, "listContainers"> = {
+    settle: (containers) => update(containers).then(() => true),
+    capture: () => mirror.call("captureRecent", copying).then(() => undefined),
+    verify: async () => {
+      const changed = await mirror.call("findChange", copying, { skipsRecent: true });
+      return changed && `${tooManyFiles}, and ${changed} has changed while they were compared.`;
+    },
+  };
+  const finish: StagedCopy["finish"] = async (restOf = (_, root) => root) => {
+    for (const tree of trees) await collectAttributes(tree, copying);
+    await mirror.call("placeFiles", copying);
+    await mirror.call("pruneAttributes", copying);
+    for (const tree of trees) await applyAttributes(tree, copying);
+    await mirror.call("finishTrees", copying);
+    await mirror[Symbol.asyncDispose]();
+    for (const tree of trees.filter(({ only }) => only))
+      await mountOverlay({ ...tree, root: restOf(tree.volume, tree.root) }, directory, copying);
+  };
+  await update(writers);
+  const copier = hasTooManyFiles ? ofRecentFiles : ofAllFiles;
+  return Object.assign(held.move(), { ...copier, ...copying, listContainers, finish, baseOf });
+}
+
+/** `held` takes what deletes it. A starting daemon deletes those that a crash has left. */
+export async function createStagingDirectory(parent: string, held: AsyncDisposableStack) {
+  createDirectorySync(parent);
+  return held.adopt(await mkdtemp(join(parent, "copy-")), removeStaged);
 }
 
 /** A signal that aborts when a disk runs low, so that a backup gives way to the database. */
@@ -94,5 +151,6 @@ export async function removeStaged(directory: string): Promise<void> {
   const real = await realpath(directory);
   for (const { at, type } of await readMounts())
     if (type === "overlay" && isPathWithin(at, real)) await runProgram(["umount", "--lazy", at]);
-  await runProgram(["rm", "-rf", "--one-file-system", real]);
+  const outside = await readlink(join(real, outsideLinkName)).catch(ignoreCodes("ENOENT"));
+  await runProgram(["rm", "-rf", "--one-file-system", ...(outside ? [outside] : []), real]);
 }

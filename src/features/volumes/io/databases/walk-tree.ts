@@ -22,17 +22,16 @@ export type Tree = {
   readonly only?: readonly string[] | undefined;
 };
 
-export type Entry = {
+export type Visit = {
   readonly path: string;
   readonly stats: BigIntStats;
   /** For a symbolic link. */
   readonly target?: Buffer;
+  /** Leads to the entry until the next one is requested. */
+  readonly at: Buffer;
 };
 
-/** `at` leads to the entry until the next one is requested. */
-type Visit = Entry & { readonly at: Buffer };
-
-/** No pause would be long enough to look at more. */
+/** Bounds the daemon's memory, which has a stamp for each. */
 export const maxEntries = 200_000;
 
 /** A directory precedes its contents. Sockets, and entries that vanish meanwhile, are left out. */
@@ -55,15 +54,23 @@ function* walk(at: Buffer, path: string, wanted: Set<string> | undefined): Gener
     return;
   }
   if (!stats.isDirectory()) return yield { path, stats, at };
-  if (path.split("/").length > maxDepth)
-    throw new Error(`Its directories are nested deeper than ${maxDepth}.`);
+  requireShallow(path);
   using directory = pin(at);
   if (!directory?.stats.isDirectory()) return;
   yield { path, stats: directory.stats, at };
-  for (const name of unlessReplaced(() => readdirSync(directory.path, "latin1").sort()) ?? []) {
+  for (const name of listNames(directory.path)) {
     if (wanted?.has(`${path}/${name}`) === false) continue;
     yield* walk(pathIn(directory.path, `/${name}`), `${path}/${name}`, wanted);
   }
+}
+
+export function requireShallow(path: string): void {
+  if (path.split("/").length > maxDepth)
+    throw new Error(`Its directories are nested deeper than ${maxDepth}.`);
+}
+
+export function listNames(directory: string | Buffer): readonly string[] {
+  return unlessReplaced(() => readdirSync(directory, "latin1").sort()) ?? [];
 }
 
 /** Holds whatever is at a path now, without opening it. Undefined if nothing is. */
@@ -78,7 +85,7 @@ export function pathIn(root: string, path: string): Buffer {
   return Buffer.concat([Buffer.from(root), Buffer.from(path, "latin1")]);
 }
 
-export function typeOf({ mode }: BigIntStats): number {
+export function typeOf({ mode }: { readonly mode: bigint | number }): number {
   return Number(mode) & constants.S_IFMT;
 }
 
@@ -87,7 +94,7 @@ export function withAncestors(path: string): readonly string[] {
   return path.split("/").map((_, index, names) => names.slice(0, index + 1).join("/"));
 }
 
-function unlessReplaced<Result>(action: () => Result): Result | undefined {
+export function unlessReplaced<Result>(action: () => Result): Result | undefined {
   try {
     return action();
   } catch (error) {
