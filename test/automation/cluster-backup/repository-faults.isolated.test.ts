@@ -8,7 +8,7 @@ import { prepareAttachments } from "../../../src/client/backup/rebuild/restore-a
 import { clusterHost, stateTags } from "../../../src/features/backups/cluster-snapshots.ts";
 import { sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { generateBackupKeys } from "../../../src/features/secrets/io/passphrase.ts";
-import { Cell, nodeId, whenCell } from "../../../src/lib/index.ts";
+import { assert, Cell, nodeId, whenCell } from "../../../src/lib/index.ts";
 import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { emptyBackup, refusal, scriptApi } from "../../client/backup/scripted-api.ts";
@@ -94,6 +94,23 @@ t.test("a backup fails if the repository refuses an attachment, or is gone", asy
   t.equal(node.restic.callsOf("backup").length, 1, "no state without the attachment follows");
   node.restic.on("cat", failAsAbsent);
   t.match((await runLeader(node))?.failure?.error, "has disappeared");
+});
+
+t.test("the data's backups need not wait until the attachments are uploaded", async (t) => {
+  const node = await createBackedUpNode(t);
+  const { world, restic } = node;
+  const { status: earlier } = world.state.clusterBackup ?? {};
+  assert(earlier, "the backup is configured");
+  const { repositoryId: _id, ...unopened } = earlier;
+  world.submit(update({ kind: "record", status: { ...unopened, index: 2 } }));
+  restic.on("backup", fail("disk full"));
+  const recorded: unknown[] = [];
+  node.deps.state.subscribe(() => {
+    const { repositoryId, index } = world.state.clusterBackup?.status ?? {};
+    if (repositoryId) recorded.push([index, restic.callsOf("backup").length]);
+  });
+  await runLeader(node, { backup: { ...emptyBackup, services }, download: Buffer.from("data") });
+  t.strictSame(recorded[0], [2, 0], "the repository is known, and the request still open");
 });
 
 t.test("a rebuild refuses a state that is absent, unreadable, cut or ambiguous", async (t) => {

@@ -53,9 +53,12 @@ async function attempt(
     const repository = await openRepository(deps, spec, options);
     const lock = (locking: Abortable) => lockRepository(deps, locking);
     const repositoryId = await repository.ensure({ knownId: kept.repositoryId, lock }, options);
-    // The data's backups wait for this id, and need not wait for the images. No request is answered yet.
-    if (kept.repositoryId === undefined)
-      await record(deps, { ...kept, index: 0, repositoryId }, options);
+    if (kept.repositoryId === undefined) {
+      // The data's backups wait for this id, and need not wait for the images. A newer index would
+      // answer the request.
+      const earlierIndex = state.clusterBackup?.status?.index ?? 0;
+      await record(deps, { ...kept, index: earlierIndex, repositoryId }, options);
+    }
     const { success, omitted } = await uploadState({ ...deps, repository }, spec, options);
     const extent =
       omitted.length === 0
