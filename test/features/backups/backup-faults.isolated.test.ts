@@ -103,6 +103,21 @@ t.test("a result for data that was replaced meanwhile is an error", async (t) =>
   });
 });
 
+t.test("two changes of a status at once both last", async (t) => {
+  const { backups, deps, statusOf } = await createBackedUpNode(t);
+  await backups.runDue(options);
+  const status = statusOf("data");
+  assert(status, "the data has a status");
+  const submit: typeof deps.submit = (...args) => nextTurn().then(() => deps.submit(...args));
+  const changes = [{ dumpRestoredAtMs: 1 }, { sinceMs: 2 }];
+  await Promise.all(
+    changes.map((change) =>
+      updateStatus({ ...deps, submit }, { volume: "data", status }, change, options),
+    ),
+  );
+  t.has(statusOf("data"), { dumpRestoredAtMs: 1, sinceMs: 2 });
+});
+
 t.test("a request reports each failure, and is refused while backups are paused", async (t) => {
   const { restic, backups, deps, world, settle } = await createBackedUpNode(t);
   const context = { ...deps, backups: serveBackups(deps, async () => backups) };

@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { type Abortable, messageOf, whenCell } from "../../../lib/index.ts";
+import { Semaphore } from "../../../lib/semaphore.ts";
 import {
   type BackupStatus,
   maxBackupErrorLength,
@@ -10,6 +11,13 @@ import {
 import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
 import { recordNameOf } from "../../../model/state/index.ts";
 import type { BackupDeps } from "./backup-deps.ts";
+
+/** By node. A commit replaces the whole status, so two at once would lose a change. */
+const writers = new WeakMap<BackupDeps["state"], Semaphore>();
+
+function acquireWriter({ state }: BackupDeps, options: Abortable): Promise<Disposable> {
+  return writers.getOrInsertComputed(state, () => new Semaphore(1)).acquire(options);
+}
 
 export function currentStatus(
   { state, self }: BackupDeps,
@@ -27,6 +35,7 @@ export async function ensureStatus(
   wanted: { readonly volume: string; readonly repository: string; readonly lineage?: string },
   options: Abortable,
 ): Promise<BackupStatus> {
+  using _writer = await acquireWriter(deps, options);
   const before = currentStatus(deps, wanted.volume);
   const {
     volume,
@@ -47,14 +56,15 @@ export async function ensureStatus(
 }
 
 /** Fails if the data was moved or reset since `status` was read. */
-export function updateStatus(
+export async function updateStatus(
   deps: BackupDeps,
   { volume, status: before }: { readonly volume: string; readonly status: BackupStatus },
   change: Partial<BackupStatus>,
   options: Abortable,
 ): Promise<BackupStatus> {
+  using _writer = await acquireWriter(deps, options);
   const status = { ...(currentStatus(deps, volume) ?? before), ...change };
-  return commit(deps, { volume, before, status }, options);
+  return await commit(deps, { volume, before, status }, options);
 }
 
 /** Says that the last backup is of data that has been replaced. */
