@@ -31,6 +31,7 @@ import { lostCode, wasStoppedFirst } from "../stop-reasons.ts";
 import { findAwaitedDataCheck, isDataRefused } from "./await-data-check.ts";
 import { canaryQuota } from "./canary.ts";
 import { advanceMove, findMove } from "./move.ts";
+import { resumeRecoveredDatabase } from "./recovered-database.ts";
 import { failRollout } from "./release.ts";
 import { isExpendable } from "./stop-first.ts";
 import {
@@ -56,7 +57,8 @@ const maxSkippedSlots = 20;
  */
 export function evaluateRollout(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
   const { failureAction, maxFailureRatio } = activeRolloutSpec(service);
-  if (service.rollout === "paused" || failureAction === "continue") return false;
+  if (service.rollout === "paused") return resumeRecoveredDatabase(draft, key, service);
+  if (failureAction === "continue") return false;
   const tasks = draft.tasksOf(key);
   const areAllNew = tasks.every((task) => isUpToDate(service, task.revision));
   if (areAllNew && !wasWokenByUpdate(draft.view, service)) return false;

@@ -26,6 +26,7 @@ export function applyRolloutChange(
   const { pauseCause: _before, ...before } = service;
   const rest =
     change.promoted === undefined ? before : { ...before, promotedRevision: change.promoted };
+  if (change.state === "normal" && service.pauseCause === "failed") return resume(service, index);
   if (change.state === "normal") {
     const { forgivenRestarts = rest.forgivenRestarts } = change;
     const forgiven = forgivenRestarts === undefined ? {} : { forgivenRestarts };
@@ -46,7 +47,13 @@ function rollBackFailedRevision(service: Service, { atMs }: RolloutChange, index
   return { ...next, rollout: "rolled_back" };
 }
 
-/** Pauses or resumes a rollout at a user's request. Resuming ignores its failures so far. */
+/** Continues a rollout, whose failures so far no longer count. */
+function resume(service: Service, index: number): Service {
+  const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
+  return { ...setRevisionFailed(rest, false), rollout: "normal", resumedAtIndex: index };
+}
+
+/** Pauses or resumes a rollout at a user's request. */
 export function controlRollout(
   state: ClusterState,
   { service: key, action, nowMs, expected }: CommandOf<"steer_rollout">,
@@ -81,15 +88,13 @@ export function controlRollout(
       `The rollout of ${key} is not paused, so there is nothing to resume. See: skein ls`,
     );
   }
-  const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
+  const { forgivenRestarts: _forgiven, ...rest } = service;
   const changed = { ...rest, version: state.index, updatedAtMs: nowMs };
   const next: Service =
     action === "pause"
       ? { ...changed, rollout: "paused", pauseCause: "asked" }
       : {
-          ...setRevisionFailed(changed, false),
-          rollout: "normal",
-          resumedAtIndex: state.index,
+          ...resume(changed, state.index),
           ...(awaitsPromotion ? { promotedRevision: service.revision } : {}),
         };
   return accepted({ ...state, services: withEntry(state.services, key, next) });
