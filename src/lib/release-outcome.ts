@@ -25,7 +25,6 @@ const exceptionTexts = {
 
 type ListedRelease = Release & {
   readonly isRestorable: boolean;
-  readonly removed: readonly string[];
   readonly services: readonly {
     readonly name: string;
     readonly exception?: keyof typeof exceptionTexts | undefined;
@@ -37,13 +36,9 @@ export function describeReleaseOutcome({
   outcome,
   failedService,
   services,
-  removed,
   isRestorable,
 }: ListedRelease): string {
   const notes = failedService === undefined ? [] : [`${failedService} failed`];
-  const isListed = [...services.map(({ name }) => name), ...removed].includes(failedService ?? "");
-  if (failedService !== undefined && !isListed)
-    notes.push(`${failedService} was removed later with its history`);
   for (const { name, exception } of services) {
     if (exception !== undefined) notes.push(`${name} ${exceptionTexts[exception]}`);
   }

@@ -102,7 +102,7 @@ export class Checker {
     }
     const { client, signal } = await this.#site.openSession(user);
     const to = distance === 0 ? undefined : earlier?.release;
-    const body = { to, dryRun: false, regainsAccess: true } as const;
+    const body = { to, dryRun: false, isConfirmed: true } as const;
     const request = client.call("rollBackProject", { params: { namespace: "shop" }, body, signal });
     const refusal = await findRefusal(request);
     const { before, after } = await this.#observe();

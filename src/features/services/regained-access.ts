@@ -1,6 +1,5 @@
 // Says who regains access by a rollback, before a user starts one or after a release has gone back.
 
-import { ApiError } from "../../api/contract/problem.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
@@ -20,16 +19,6 @@ import { createRouteFinder } from "./review/opened-routes.ts";
 /** Undefined if nobody gains access when the services get these specs. */
 export function describeRegainedAccess(before: ClusterState, specs: readonly ServiceSpec[]) {
   return describe(before, withSpecs(before, specs));
-}
-
-/** @throws ApiError if the rollback admits somebody again, and its request does not confirm that. */
-export function checkRegainedAccess(
-  sentences: readonly string[] | undefined,
-  { regainsAccess }: { readonly regainsAccess?: true | undefined },
-): void {
-  if (sentences === undefined || regainsAccess) return;
-  const message = ["This rollback also restores access:", ...sentences].join("\n  ");
-  throw new ApiError("conflict", message, { reason: "access_regained" });
 }
 
 /** Who has access again after a release that has just gone back by itself. */

@@ -40,7 +40,7 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
       const { params, body, signal } = request;
       const { namespace } = params;
       const { to, dryRun } = body;
-      const { checkRegainedAccess, describeRegainedAccess } = await import("./regained-access.ts");
+      const { listCautions, requireConfirmation } = await import("./rollback-cautions.ts");
       // A node that lags behind would take an older release for the newest.
       if (!dryRun) await deps.raft.barrier({ signal });
       const { state } = deps.facts();
@@ -52,10 +52,10 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
       const result = { target, databases: [...plan.databases], removed: [...plan.removed] };
       if (command === undefined) return { ...unchanged, ...result };
       const changes = describeRollback(state, command);
-      const regainedAccess = describeRegainedAccess(state, command.specs);
-      if (!dryRun) checkRegainedAccess(regainedAccess, body);
+      const cautions = listCautions(state, command.specs);
+      if (!dryRun) requireConfirmation(cautions, body);
       const applied = await submitRelease(deps, { namespace, command, changes, dryRun }, request);
-      return { ...applied, ...result, regainedAccess };
+      return { ...applied, ...result, cautions };
     },
   },
   promoteProject: {

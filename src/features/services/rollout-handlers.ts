@@ -99,7 +99,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       filter: unfiltered,
     },
     handle: async ({ params, query }, { facts }) => {
-      const { describeRegainedAccess } = await import("./regained-access.ts");
+      const { listCautions } = await import("./rollback-cautions.ts");
       const { state } = facts();
       const service = requireService(facts(), serviceKey(params.namespace, params.name));
       const views = historyView(state, service, {
@@ -108,7 +108,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       });
       return views.map((view) => {
         const spec = view.changesBack && findRevisionSpec(state, service, view.revision);
-        return spec ? { ...view, regainedAccess: describeRegainedAccess(state, [spec]) } : view;
+        return spec ? { ...view, cautions: listCautions(state, [spec]) } : view;
       });
     },
   },
@@ -120,7 +120,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     },
     audit: "raft-log",
     handle: async (request, { facts, clock, change }) => {
-      const { checkRegainedAccess, describeRegainedAccess } = await import("./regained-access.ts");
+      const { listCautions, requireConfirmation } = await import("./rollback-cautions.ts");
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
       const before = requireService(facts(), service);
@@ -134,7 +134,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const command: Command = { kind: "roll_back_service", ...common, ...chosen };
       const { state } = facts();
       const { spec } = preview(state, command).state.services.get(service) ?? before;
-      checkRegainedAccess(describeRegainedAccess(state, [spec]), body);
+      requireConfirmation(listCautions(state, [spec]), body);
       const verdicts: Verdicts = {};
       const index = await commitOrQueue(collectVerdicts(change, verdicts), command, request);
       return {

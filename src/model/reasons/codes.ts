@@ -118,8 +118,8 @@ export const errorCodes = {
   policy_unavailable: "An admission policy could not check an image. A retry may succeed.",
   upgrade_pending: "The daemon waits to upgrade the state of a release before the previous one.",
   revision_current: "The service already runs the revision to roll back to.",
-  access_regained:
-    "The rollback would admit a user or a network again. Repeat it with `regainsAccess` to confirm.",
+  rollback_unconfirmed:
+    "The rollback would admit a user or a network again, or leave data behind. Repeat it with `isConfirmed` to confirm.",
   migration_running:
     "The deploy would stop a running migration. A retry succeeds once that has ended.",
   disruption_budget: "Evicting the pod would leave fewer ready pods than its budget requires.",

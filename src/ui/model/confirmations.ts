@@ -200,7 +200,7 @@ async function draftRollback(
       ...(target.wasRolledBack
         ? [warningPhrase(`Revision ${revision} was rolled back before, so it may be faulty.`)]
         : []),
-      ...(target.regainedAccess ?? []).map((text) => warningPhrase(text)),
+      ...(target.cautions ?? []).map((text) => warningPhrase(text)),
       ...pairChangeLines(changesBack, fieldsBack).map((line) => ({
         ...line,
         ...plainPhrase(line.text),
@@ -212,7 +212,7 @@ async function draftRollback(
       client.call("rollBackService", {
         params,
         query,
-        body: { revision, version, ...(target.regainedAccess && { regainsAccess: true }) },
+        body: { revision, version, ...(target.cautions && { isConfirmed: true }) },
         signal,
       }),
   };

@@ -10,10 +10,10 @@ export async function draftReleaseRollback(
   { namespace, release }: Extract<UiChange, { readonly kind: "rollback_release" }>,
   context: { readonly client: Pick<ApiClient, "call">; readonly signal: AbortSignal },
 ) {
-  const request = (dryRun: boolean, signal: AbortSignal, regainsAccess?: true) =>
+  const request = (dryRun: boolean, signal: AbortSignal, isConfirmed?: true) =>
     context.client.call("rollBackProject", {
       params: { namespace },
-      body: { to: release, dryRun, ...(regainsAccess && { regainsAccess }) },
+      body: { to: release, dryRun, ...(isConfirmed && { isConfirmed }) },
       signal,
     });
   const preview = await request(true, context.signal);
@@ -41,7 +41,7 @@ export async function draftReleaseRollback(
           "conflict",
           `${namespace} has changed since the preview, so it was not rolled back. Check the new preview.`,
         );
-      await request(false, signal, preview.regainedAccess && true);
+      await request(false, signal, preview.cautions && true);
     },
   };
 }

@@ -341,6 +341,35 @@ t.test("a rollback says who regains access, and asks first", async (t) => {
   t.equal(imagesIn("shop"), "web:1");
 });
 
+t.test("a rollback asks before a service leaves storage that it has written to", async (t) => {
+  const { deploy, rollBack, run, imagesIn } = await start(t);
+  const writing = (tag: number, path: string) => image("web", tag, `volumes: ["${path}:/data"]`);
+  deploy("shop", writing(1, "/srv/old"));
+  deploy("shop", writing(2, "/srv/new"));
+  const message = /shop\/web leaves behind what it has written to \/data. .* \/srv\/new on n1/;
+  await t.rejects(rollBack(), { code: "usage", message });
+  const params = { namespace: "shop", name: "web" };
+  const alone = run(
+    async ({ client }) => void (await client.call("rollBackService", { params, body: {} })),
+  );
+  await t.rejects(alone, { reason: "rollback_unconfirmed", message });
+  t.equal(imagesIn("shop"), "web:2");
+  await rollBack({ yes: true });
+  t.equal(imagesIn("shop"), "web:1");
+});
+
+t.test(
+  "a rollback asks nothing if the storage stays in use, also under another name",
+  async (t) => {
+    const { deploy, rollBack, imagesIn } = await start(t);
+    const mount = 'volumes: ["/srv/shop:/data"]';
+    deploy("shop", image("web", 1, mount));
+    deploy("shop", image("app", 2, mount), undefined, ["web"]);
+    await rollBack();
+    t.equal(imagesIn("shop"), "web:1");
+  },
+);
+
 t.test("a rollback asks before it opens a port, or restores a restricted route", async (t) => {
   const route = "x-ingress: [{host: shop.test, port: 80, allow: [192.0.2.0/24]}]";
   for (const [first, second, message] of [
@@ -380,13 +409,13 @@ t.test("history says of every service what the release did to it", async (t) => 
   t.match(output, /^6 .* web \(redeployed\), worker \(redeployed\) +succeeded$/m);
 });
 
-t.test("history explains why a release lists no change of the service that failed", async (t) => {
+t.test("history still lists a failed service that was removed since", async (t) => {
   const { cluster, deploy, history } = await start(t);
   deploy("shop", pair(1));
   deploy("shop", pair("bad", 2));
   const services = [serviceKey("shop", "web")];
   cluster.submit({ kind: "remove_services", services });
-  t.match(await history(), "rolled back: web failed, web was removed later with its history\n");
+  t.match(await history(), /web \(changed\) +rolled back: web failed\n/);
 });
 
 t.test("rollback of a service whose routes alone changed names the project's", async (t) => {

@@ -68,8 +68,8 @@ const rolledBackSchema = reviewedSchema.extend({
   databases: z.array(z.object({ name: z.string(), revision: z.number().optional() })),
   /** The services that 0.6 has removed since, which do not come back. */
   removed: z.array(z.string()),
-  /** Who regains access, as sentences. `notices` has them too. */
-  regainedAccess: z.array(z.string()).optional(),
+  /** Who regains access, and which data is left behind, as sentences. `notices` has them too. */
+  cautions: z.array(z.string()).optional(),
 });
 
 const projectParams = z.object({ namespace: namespaceName });
@@ -93,8 +93,8 @@ export const routes = {
       /** By default, the last release that succeeded before the newest one. */
       to: z.int().positive().optional(),
       dryRun: z.boolean().default(false),
-      /** Confirms that a user or a network regains access. Such a rollback is refused otherwise. */
-      regainsAccess: z.literal(true).optional(),
+      /** Confirms the `cautions` of the rollback. One that has any is refused otherwise. */
+      isConfirmed: z.literal(true).optional(),
     }),
     response: rolledBackSchema,
   },

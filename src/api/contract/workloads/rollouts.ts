@@ -26,8 +26,8 @@ export const revisionViewSchema = z.object({
   /** `changes` and `changesBack` as data, in the same order. */
   fields: z.array(fieldChangeSchema).optional(),
   fieldsBack: z.array(fieldChangeSchema).optional(),
-  /** Who would regain access by a rollback to it, as sentences. Not for viewers. */
-  regainedAccess: z.array(z.string()).optional(),
+  /** Who would regain access by a rollback to it, and which data it would leave. Not for viewers. */
+  cautions: z.array(z.string()).optional(),
   status: z.enum(["current", "kept", "forgotten"]),
   /** Its rollout failed, so automatic rollbacks skip it. */
   hasFailed: z.boolean().default(false),
@@ -129,8 +129,8 @@ export const routes = {
       revision: z.number().int().positive().optional(),
       /** Starts a database's earlier image even on files that a later one has used. */
       force: z.literal(true).optional(),
-      /** Confirms that a user or a network regains access. Such a rollback is refused otherwise. */
-      regainsAccess: z.literal(true).optional(),
+      /** Confirms the `cautions` of the rollback. One that has any is refused otherwise. */
+      isConfirmed: z.literal(true).optional(),
       version: expectedVersionSchema,
     }),
     response: reviewedSchema,

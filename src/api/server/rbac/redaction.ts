@@ -29,8 +29,8 @@ export function redactResponse(
   if (permission.redact !== undefined) return permission.redact(response, audience);
   return mapValues(response, (value, key) => {
     if (key === "failure" || key === "pendingReasons") return undefined;
-    // It names the users of routes.
-    if (key === "regainedAccess") return undefined;
+    // They name the users of routes.
+    if (key === "regainedAccess" || key === "cautions") return undefined;
     return messageFields.has(key) && typeof value === "string" && value !== "" ? mask : value;
   });
 }

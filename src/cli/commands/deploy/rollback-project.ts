@@ -4,7 +4,7 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { describeKeptDatabase, listRollbackWarnings } from "../../../lib/rollback-warnings.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { listProjectServices } from "../../project/project-services.ts";
-import { withConfirmedAccess } from "../../rollout/confirm-access.ts";
+import { withConfirmedRollback } from "../../rollout/confirm-rollback.ts";
 import { followDeploy } from "../../rollout/follow-deploy.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
@@ -32,7 +32,7 @@ export async function rollBackProject(
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
     throw new CliError("usage", `"${to}" is not a release. See: skein history -n ${namespace}`);
   const body = { to: to === undefined ? undefined : Number(to), dryRun };
-  const applied = await withConfirmedAccess(session, { yes }, (confirmation) =>
+  const applied = await withConfirmedRollback(session, { yes }, (confirmation) =>
     client.call("rollBackProject", {
       params: { namespace },
       body: { ...body, ...confirmation },

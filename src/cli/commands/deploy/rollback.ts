@@ -3,7 +3,7 @@ import { ApiError, hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { awaitedJobsOf } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
-import { withConfirmedAccess } from "../../rollout/confirm-access.ts";
+import { withConfirmedRollback } from "../../rollout/confirm-rollback.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
@@ -43,7 +43,7 @@ export async function rollBack(
   const { signal } = session;
   const body = { ...(await chooseRevision(session, params, { to, yes })), ...(force && { force }) };
   const query = toQueueQuery(flags);
-  const applied = await withConfirmedAccess(session, { yes }, (confirmation) =>
+  const applied = await withConfirmedRollback(session, { yes }, (confirmation) =>
     session.client.call("rollBackService", {
       params,
       query,

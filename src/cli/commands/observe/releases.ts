@@ -69,7 +69,7 @@ function formatChange(release: ReleaseView): string {
     image_update: "newer image: ",
     promotion: `from ${promotedFrom}: `,
   };
-  // A service that is removed later loses its entries.
+  // In the records of 0.6, a service that was removed later has lost its entries.
   return prefixes[cause] + (list || "services that were removed since");
 }
 
