@@ -89,6 +89,19 @@ t.test("an unchanged up runs finished work in order, and changes nothing else", 
   t.strictSame(project.up(shop, "outdated"), [], "a commit runs none");
 });
 
+t.test("the same file repeats no migration while its release is under way", async (t) => {
+  const project = new Project(shop);
+  const specs = compileProject({ ...shop, web: shop.web.replace("web", "web:2") });
+  const plan = () => planRedeploys(project.state, specs, { rerun: "finished" });
+  project.submit({ kind: "put_services", specs, ...plan(), nowMs: project.now });
+  const repeated = new Set<string>();
+  project.run(45_000, () => {
+    if (project.outcomes.at(-1) === "active") for (const key of plan().rerun) repeated.add(key);
+  });
+  t.notOk(repeated.has("shop/migrate"));
+  t.ok(plan().rerun.includes(serviceKey("shop", "migrate")), "but afterwards");
+});
+
 t.test("a changed up runs them too, and replaces only what has changed", async (t) => {
   const project = new Project({ ...shop, docs: "docs:1" });
   const starts = project.up({ ...shop, docs: "docs:2" });

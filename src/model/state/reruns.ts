@@ -11,6 +11,7 @@ import { hasEnded } from "./finished-work.ts";
 import { applyRunChange } from "./job-run.ts";
 import { findHooks, isMigration, isWithheld } from "./migrations.ts";
 import { listOutdatedMigrations } from "./outdated-runs.ts";
+import { releasesOf } from "./releases/release.ts";
 import { sameValue } from "./same-value.ts";
 import { recordStop } from "./stored-reasons.ts";
 import { tasksOf } from "./task-indexes.ts";
@@ -31,13 +32,19 @@ export function listReruns(
   const outdated = listOutdatedMigrations(state, specs);
   const submitted = new Map(specs.map((spec) => [serviceKeyOf(spec), spec]));
   const keys = new Set(scope === "outdated" ? outdated : outdated.intersection(submitted));
+  // The same file again only waits for its release, whose later migrations may be running.
+  const joinsRelease = ({ namespace }: ServiceSpec) =>
+    releasesOf(state, namespace).some(({ outcome }) => outcome === "active") &&
+    submitted
+      .entries()
+      .every(([key, spec]) => sameValue(state.services.get(key)?.spec.template, spec.template));
   for (const [key, spec] of scope === "finished" ? submitted : []) {
     const service = state.services.get(key);
     if (service === undefined || isSwitchedOff(spec)) continue;
     if (isJobMode(spec.mode)) {
       // A hook runs only when its service starts.
-      if (spec.hook === undefined && isMigration(spec, state) && !hasActiveRun(service))
-        keys.add(key);
+      const isRepeatable = spec.hook === undefined && isMigration(spec, state);
+      if (isRepeatable && !hasActiveRun(service) && !joinsRelease(spec)) keys.add(key);
     } else if (hasEnded(state, service)) {
       keys.add(key);
       for (const hook of findHooks(state.services, spec)) keys.add(serviceKeyOf(hook.spec));
