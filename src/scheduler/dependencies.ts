@@ -94,13 +94,16 @@ export function isStopDeferred(draft: PlanDraft, service: Service): boolean {
   return findEarlierMigration(draft, service, runs) !== undefined;
 }
 
-/** The unfinished migrations of a release that are for the service's image. */
+/**
+ * The unfinished migrations of a release that are for the service's image. An orphan waits for all,
+ * since it may have the image of a superseded one.
+ */
 function listImpliedMigrations({ spec }: Service, release: Release): readonly DependencySpec[] {
   const migrations = migrationsByRelease.getOrInsertComputed(release, () =>
     release.members.filter(({ precedes, isDone }) => precedes && !isDone),
   );
   return migrations
-    .filter(({ precedes }) => precedes && isInScope(precedes, spec))
+    .filter(({ precedes }) => precedes && (spec.awaitsRemoval || isInScope(precedes, spec)))
     .map(({ name }) => ({
       service: name,
       condition: "completed",

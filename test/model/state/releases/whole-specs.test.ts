@@ -351,3 +351,15 @@ t.test("a database that stays on its image gets its earlier ports and routes", a
     t.strictSame([spec?.ports, spec?.ingress, spec?.publicPorts], [ports, ingress, publicPorts]);
   }
 });
+
+t.test("an orphan does not begin with an image whose migration is still running", async (t) => {
+  const project = (image: string) => ({
+    migrate: `${image} restart: "no"`,
+    web: `${image} depends_on: {migrate: {condition: service_completed_successfully}}`,
+  });
+  const shop = new Shop(project("app:1"));
+  shop.up({ ...project("app:slow"), queue: "app:slow" }, 5_000);
+  shop.up(project("app:3"), 20_000);
+  t.equal(shop.spec("queue")?.awaitsRemoval, true);
+  t.equal(shop.countStarts("queue"), 0);
+});
