@@ -4,7 +4,7 @@
 import type { Release } from "../../src/model/state/releases/release-record.ts";
 import type { Deploy, Side } from "./deploy.ts";
 import { describeRun } from "./programs.ts";
-import { routePathOf } from "./project.ts";
+import { routePathOf, versionOf } from "./project.ts";
 import { describeSide, type ReleaseScenario } from "./scenario.ts";
 
 export class OutcomeChecker {
@@ -127,9 +127,12 @@ export class OutcomeChecker {
 
   /** Every service has the route that its template was deployed with, and a stopped one has none. */
   #findMixture(): string | undefined {
-    const { cluster, project } = this.#scenario;
+    const { cluster, project, certificateContent } = this.#scenario;
     const exempt = this.#listExempt(undefined);
     for (const { spec } of cluster.state.services.values()) {
+      const version = versionOf(spec.template);
+      if (spec.ingress.some(({ https }) => https) && version !== certificateContent)
+        return `one side: ${version} has the certificate of ${certificateContent}`;
       if (!project.servers.includes(spec.name) || exempt.has(spec.name)) continue;
       const paths = spec.ingress.map(({ path }) => path).join();
       const expected = spec.isStopped ? "" : routePathOf(spec.template.environment["CONFIG"] ?? "");

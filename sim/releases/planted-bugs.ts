@@ -28,6 +28,14 @@ export const plantedReleaseBugs: readonly PlantedStorageBug[] = [
     replace: "record);",
   },
   {
+    name: "keeps the certificate of a failed release",
+    section: "one side",
+    seeds: 40,
+    file: "model/state/releases/apply-progress.ts",
+    find: "restoreVersion(next, target, { namespace, nowMs })",
+    replace: "next",
+  },
+  {
     name: "replaces a running migration",
     section: "killed migration",
     seeds: 100,

@@ -5,6 +5,8 @@ import { parseValid } from "../../test/compose/parse.ts";
 import type { StorageContext } from "../storage/context.ts";
 
 export const namespace = "shop";
+/** Its content is the version of the web server that it was deployed with. */
+export const certificate = { kind: "secret", name: "shop_pem" } as const;
 
 /** A migration that `fails once` succeeds when it is run again. */
 export type Flaw = "crashes" | "is unhealthy" | "cannot start" | "fails" | "fails once";
@@ -141,7 +143,8 @@ export class Project {
     const entry = this.entries.get(spec.name);
     if (entry === undefined || this.migrations.includes(spec.name)) return spec;
     const path = routePathOf(String(entry.config));
-    return { ...spec, ingress: [{ host: entry.host, path, port: 80 }] };
+    const https = spec.name === "web" && { certificate: certificate.name };
+    return { ...spec, ingress: [{ host: entry.host, path, port: 80, ...(https && { https }) }] };
   }
 
   #addApplication(dependencies: Readonly<Record<string, unknown>>): void {

@@ -1,11 +1,17 @@
 // The cluster, project and operator of one run of the release simulation.
 
 import { assert, type ServiceKey } from "../../src/lib/index.ts";
-import type { Command } from "../../src/model/state/index.ts";
+import {
+  type Command,
+  findStoredValue,
+  findValueVersion,
+  lastVersion,
+} from "../../src/model/state/index.ts";
 import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../src/model/state/releases/release.ts";
 import type { Release } from "../../src/model/state/releases/release-record.ts";
 import { listReruns } from "../../src/model/state/reruns.ts";
+import type { VersionReference } from "../../src/model/state/secrets/stored-values.ts";
 import {
   spec as backupSpec,
   secret,
@@ -16,7 +22,7 @@ import type { StorageContext } from "../storage/context.ts";
 import { Backups } from "./backups.ts";
 import type { Deploy, Side } from "./deploy.ts";
 import { Programs, type Run } from "./programs.ts";
-import { namespace, Project, versionOf } from "./project.ts";
+import { certificate, namespace, Project, versionOf } from "./project.ts";
 import { SafetyChecker } from "./safety-checker.ts";
 
 type Outage = { readonly host: StorageHost; readonly fromMs: number; readonly untilMs: number };
@@ -102,7 +108,30 @@ export class ReleaseScenario {
       .map(([key]) => key);
     const rerun = listReruns(cluster.state, specs, "finished");
     const nowMs = cluster.wallMs;
-    this.#submit({ kind: "put_services", specs, restart, rerun, remove, nowMs }, { specs, side });
+    const values = this.#stageCertificate(side.get("web"));
+    const command = { kind: "put_services", specs, restart, rerun, remove, values, nowMs } as const;
+    this.#submit(command, { specs, side });
+  }
+
+  #stageCertificate(box: string | undefined): readonly VersionReference[] {
+    const { cluster } = this;
+    if (box === undefined || box === this.certificateContent) return [];
+    const version = lastVersion(findStoredValue(cluster.state, certificate)) + 1;
+    const body = { kind: "sealed", key: "", box } as const;
+    cluster.commit({
+      kind: "put_value",
+      value: certificate,
+      version,
+      body,
+      isStaged: true,
+      nowMs: 0,
+    });
+    return [{ ...certificate, version }];
+  }
+
+  get certificateContent(): string | undefined {
+    const body = findValueVersion(this.cluster.state, certificate)?.body;
+    return body?.kind === "sealed" ? body.box : undefined;
   }
 
   #submit(command: Command, deploy: Omit<Deploy, "release">): void {

@@ -179,7 +179,7 @@ function noteOtherUsers(
 function describeReplacement({ services }: Manifest, file: Declared, isDryRun: boolean): string {
   const replaced = `${isDryRun ? "would be" : "is"} replaced`;
   const user = services.flatMap(backupSecretsOf).includes(file.name) ? "backup" : "certificate";
-  return `notice: the ${storedValueKey(file)} of a ${user} ${replaced}; this changes no service, and needs no action\n`;
+  return `notice: the ${storedValueKey(file)} of a ${user} ${replaced}\n`;
 }
 
 function describeSource({ source }: FileSpec): string {

@@ -2,6 +2,7 @@
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { withEntry } from "../../../lib/persistent-map.ts";
+import { certificateSecretsOf } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { restoreVersion } from "../fsm/apply-stored-values.ts";
 import { listProjectServices } from "./project-services.ts";
@@ -78,10 +79,11 @@ function failRelease(
     { namespace, reverted, failedService, atMs },
   );
   const outcome = reverted.size > 0 ? "rolled_back" : "failed";
-  let next = { ...state, services };
-  const project = listProjectServices(next, namespace).map(({ spec }) => spec);
-  for (const target of reverted.size > 0 ? listValuesToRestore(state, [release], project) : [])
-    next = restoreVersion(next, target, { namespace, nowMs: atMs });
+  const reverting = { ...state, services };
+  const next =
+    reverted.size > 0
+      ? restoreValues(reverting, { ...release, members }, namespace, atMs)
+      : reverting;
   return replaceRelease(next, [failure.service], {
     ...release,
     members,
@@ -89,4 +91,16 @@ function failRelease(
     failedService,
     endedAtMs: atMs,
   });
+}
+
+/** A member that stays keeps its routes, and so their certificates. A database gets its old routes. */
+function restoreValues(state: ClusterState, release: Release, namespace: string, nowMs: number) {
+  const certificates = release.members
+    .filter(({ exception }) => exception === "failure_action" || exception === "store")
+    .flatMap(({ settings }) => settings?.ingress.flatMap(certificateSecretsOf) ?? []);
+  const project = listProjectServices(state, namespace).map(({ spec }) => spec);
+  return listValuesToRestore(state, [release], project, certificates).reduce(
+    (next, target) => restoreVersion(next, target, { namespace, nowMs }),
+    state,
+  );
 }

@@ -147,10 +147,7 @@ function planReturn(
     .map(({ spec }) => spec)
     .filter(({ name }) => !specs.some((spec) => spec.name === name));
   const project = [...specs, ...unchanged];
-  const ofBackups = new Set(project.flatMap(backupSecretsOf));
-  const values = listValuesToRestore(state, later, project).filter(
-    ({ kind, name }) => kind !== "secret" || !ofBackups.has(name),
-  );
+  const values = listValuesToRestore(state, later, project, project.flatMap(backupSecretsOf));
   const command: CommandOf<"put_services"> = {
     kind: "put_services",
     specs,

@@ -38,13 +38,14 @@ export function listReplacedValues(
 
 /**
  * The versions that were current before the first of `releases`. `project` has the specs after
- * going back. A value stays if a service that stays needs it, or if it was set again since. A
- * certificate goes back even then, because its renewal may be for other hosts.
+ * going back. A value stays if such a spec mounts it, if it is among `keptSecrets`, or if it was set
+ * again since. A certificate goes back even then, because its renewal may be for other hosts.
  */
 export function listValuesToRestore(
   state: ClusterState,
   releases: readonly Release[],
   project: readonly ServiceSpec[],
+  keptSecrets: readonly string[],
 ): readonly VersionReference[] {
   const mounts = project
     .filter((spec) => !isHalted(spec) && !runsOncePerRevision(spec))
@@ -54,6 +55,7 @@ export function listValuesToRestore(
     const [first] = entries;
     const current = first && findStoredValue(state, first)?.current;
     if (first === undefined || current === first.previous) return [];
+    if (first.kind === "secret" && keptSecrets.includes(first.name)) return [];
     const target = { kind: first.kind, name: first.name, version: first.previous };
     const isNeeded = mounts.some(
       (mount) => storedValueKey(mount) === key && (mount.version ?? 0) > target.version,
