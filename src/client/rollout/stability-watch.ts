@@ -3,13 +3,9 @@
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { isUnready } from "../../api/views/rollout/verdict.ts";
 import { formatSeconds } from "../../lib/units.ts";
-import { keepsAnonymousVolumes } from "../../model/spec/index.ts";
+import { isDatabase } from "../../model/spec/database.ts";
+import { keepsAnonymousVolumes, type ServiceSpec } from "../../model/spec/index.ts";
 import type { RolloutContext } from "./context.ts";
-
-const pinnedByVolumeNotice =
-  "has an anonymous volume (from its image or the file), which pins it to its node; mount a `tmpfs` there if it is only scratch space";
-const anonymousVolumeNotice =
-  "has an anonymous volume (from its image or the file), which starts empty on another node; name it under `volumes` if its data matters";
 
 /** By default, Kubernetes takes a pod for available as soon as it has started. */
 const minPodMonitorMs = 5_000;
@@ -102,12 +98,8 @@ export class StabilityWatch {
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
     const period = { sinceMs, durationMs, restarts };
     this.#periods.set(name, period);
-    if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes)) {
-      this.#options.note(
-        name,
-        keepsAnonymousVolumes(spec) ? pinnedByVolumeNotice : anonymousVolumeNotice,
-      );
-    }
+    if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes))
+      this.#options.note(name, describeAnonymousVolume(spec));
     if (durationMs > 0 && service.troubles === undefined) {
       const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
       this.#options.note(
@@ -127,4 +119,14 @@ export class StabilityWatch {
       (task) => task.service === name && task.desired === "running" && task.revision === revision,
     );
   }
+}
+
+function describeAnonymousVolume(spec: ServiceSpec): string {
+  const subject = "has an anonymous volume (from its image or the file)";
+  if (!keepsAnonymousVolumes(spec))
+    return `${subject}, which starts empty on another node; name it under \`volumes\` if its data matters`;
+  const advice = isDatabase(spec.template)
+    ? ""
+    : "; mount a `tmpfs` there if it is only scratch space";
+  return `${subject}, which pins it to its node${advice}`;
 }

@@ -1,6 +1,7 @@
 // Converts between alerts and their records in the replicated state.
 
 import { elapsedMs } from "../../lib/index.ts";
+import { mask } from "../../model/reasons/mask.ts";
 import {
   type AlertRecord,
   type AlertRecovery,
@@ -16,6 +17,8 @@ const maxPutsPerCommand = 50;
 const maxTextLength = 1_000;
 /** A cause may change with every crash, which must not cost a log entry each. */
 const refreshTextMs = 300_000;
+
+const maskedQuotation = new RegExp(`(?::|, after printing)? "?${mask}"?`, "g");
 
 const indexes = new WeakMap<readonly AlertRecord[], ReadonlyMap<string, AlertRecord>>();
 
@@ -48,7 +51,10 @@ export function describeUnconfirmed(
       failing.add(record.object);
     }
     const { recordedAtMs: _recordedAtMs, ...alert } = record;
-    const cause = `${record.cause} Recovery is not confirmed yet.`;
+    // A record quotes no program, since everyone can read it.
+    const unquoted = record.cause.replace(maskedQuotation, "");
+    const hint = unquoted === record.cause ? "" : " For the error, see `skein events`.";
+    const cause = `${unquoted} Recovery is not confirmed yet.${hint}`;
     // The record was written from an alert. Its schema is wider to allow for newer releases.
     alerts.push({ ...alert, cause } as ActiveAlert);
   }

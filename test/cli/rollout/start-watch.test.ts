@@ -106,4 +106,13 @@ t.test("starting a service with an anonymous volume prints a warning", async (t)
     warning,
   );
   t.notMatch((await follow(always(up), () => running)).notes, warning);
+  for (const [image, isAdvised] of [
+    ["web", true],
+    ["mysql", false],
+  ] as const) {
+    const mode = { kind: "replicated", replicas: 1 } as const;
+    const view = { ...up, spec: { ...spec, mode, template: { ...spec.template, image } } };
+    const { notes } = await follow(always(view), () => ({ ...running, hasUnnamedVolumes: true }));
+    t.equal(notes.includes("tmpfs"), isAdvised, "a database is no scratch space");
+  }
 });
