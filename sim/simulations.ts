@@ -365,7 +365,7 @@ const restoreWorlds = new MutatedWorlds<typeof import("./restores/world.ts")>({
 
 const restores: Simulation = {
   name: "restores",
-  summary: "overlapping and interrupted restores of a database, among deploys and stops",
+  summary: "overlapping, interrupted and undone restores of a project, among deploys and backups",
   bugs: plantedRestoreBugs,
   requiresSection: true,
   prepare: (bug) => restoreWorlds.load(bug),

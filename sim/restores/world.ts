@@ -1,15 +1,18 @@
-// Overlapping and interrupted restores of one database, among deploys and stops. The state machine,
-// the scheduler and the planning are real. The data is only the version of its schema.
+// Overlapping, interrupted and undone restores of a project, among deploys, backups and stops. The
+// state machine, the scheduler and the planning are real. The data is only the version of its schema.
 
-import { findStore } from "../../src/features/backups/restore-plan/members.ts";
 import {
-  planServices,
   replanServices,
   requireCurrentPlan,
 } from "../../src/features/backups/restore-plan/services.ts";
-import { assert, serviceKey } from "../../src/lib/index.ts";
-import { locationsOfData } from "../../src/model/state/backups/data-locations.ts";
+import { serviceKey } from "../../src/lib/index.ts";
+import {
+  isBeingBroughtBack,
+  isSurplus,
+  listReplacedData,
+} from "../../src/model/state/backups/replaced-data.ts";
 import type { Restore, RestorePhase } from "../../src/model/state/backups/restore-record.ts";
+import { findRestoreOfData } from "../../src/model/state/backups/restores.ts";
 import { decodeCommand, encodeCommand } from "../../src/model/state/fsm/command-codec.ts";
 import { type Command, preview } from "../../src/model/state/index.ts";
 import { isHalted } from "../../src/model/state/releases/release.ts";
@@ -17,11 +20,12 @@ import { listSpecsToSave } from "../../src/model/state/releases/saved-specs.ts";
 import { parseValid } from "../../test/compose/parse.ts";
 import { FakeCluster } from "../../test/scheduler/fake-cluster.ts";
 import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
+import { Disk, type Files } from "./disk.ts";
+import { databaseVolume, db, keepMs, planRestore } from "./plans.ts";
 
-const volume = "shop_data";
-const db = serviceKey("shop", "db");
+const volumes = [databaseVolume, "shop_uploads"];
 const migration = serviceKey("shop", "web-pre-start-1");
-const steps = 150;
+const steps = 250;
 
 /** Yields wherever time can pass, or its process can end. */
 type RestoreCommand = Generator<void, void>;
@@ -33,7 +37,13 @@ class RestoreWorld {
   readonly #finishedRuns = new Set<number>();
   readonly #backupAtMs: number;
   #version = 0;
-  #schema = 0;
+  readonly #disk = new Disk();
+  /** The ids of the plans that a user has seen. */
+  readonly #confirmed = new Set<string>();
+  /** What the volumes had when the present restore began. */
+  #before = new Map<string, Files>();
+  /** The data that restores have replaced, and the time until which it must be in reach. */
+  readonly #owed = new Map<Files, number>();
   /** The services that users want stopped. */
   #stopped = new Set<string>();
 
@@ -54,6 +64,9 @@ class RestoreWorld {
       if (context.chance(0.08)) this.#deploy();
       if (context.chance(0.1)) this.#steer();
       if (context.chance(0.08)) this.#commands.add(this.#restore());
+      if (context.chance(0.02)) this.#commands.add(this.#abort());
+      if (context.chance(0.1)) this.#backUp();
+      if (context.chance(0.3)) this.#expire();
       const command = context.pick([...this.#commands]);
       if (command && (context.chance(0.04) || command.next().done)) this.#commands.delete(command);
       this.#pass(context.pickOne([0, 500, 3_000]));
@@ -62,7 +75,8 @@ class RestoreWorld {
     this.#pass(120_000);
     check(!this.#isBegun, "finish: a command that nothing disturbs has not ended the restore");
     const needed = this.#versionOf(this.#cluster.state.services.get(migration)?.revision);
-    check(this.#schema === needed, `schema: version ${needed} runs on schema ${this.#schema}`);
+    const { schema } = this.#disk.liveOf(databaseVolume);
+    check(schema === needed, `schema: version ${needed} runs on schema ${schema}`);
     return context.counts;
   }
 
@@ -87,8 +101,10 @@ class RestoreWorld {
 services:
   db: {image: postgres, volumes: ["data:/var/lib/postgresql/data"]}
   web: {image: "web:${version}", depends_on: [db], pre_start: [{command: migrate}]}
+  files: {image: files, volumes: ["uploads:/uploads"], networks: [apart]}
 ${workers.join("\n")}
-volumes: {data: {}}`);
+networks: {apart: {}}
+volumes: {data: {}, uploads: {}}`);
     if (!this.#commit({ kind: "put_services", specs, nowMs: this.#cluster.now })) {
       check(this.#isBegun, "holds: a deploy is refused although no restore has begun");
       return;
@@ -111,16 +127,24 @@ volumes: {data: {}}`);
   *#restore(): RestoreCommand {
     const earlier = this.#record;
     const isContinued = earlier !== undefined && this.#isBegun;
-    const own = isContinued ? { ...earlier, attempt: earlier.attempt + 1 } : this.#plan();
-    if (earlier && !isContinued && !(yield* this.#propose(earlier, true))) return;
-    if (!(yield* this.#propose(own))) return;
+    const own = isContinued
+      ? { ...earlier, attempt: earlier.attempt + 1 }
+      : planRestore(this.#context, this.#cluster.state, this.#backupAtMs);
+    if (!isContinued) this.#confirmed.add(own.id);
+    if (earlier && !isContinued && !(yield* this.#propose(earlier, { hasEnded: true }))) return;
+    if (!(yield* this.#propose(own, isContinued ? { isTakeover: true } : {}))) return;
     if (isContinued) this.#context.count("restores taken over");
     const isOwn = () => this.#record?.attempt === own.attempt && this.#record.id === own.id;
-    if (own.phase !== "ending") {
-      if (!(yield* this.#advance(isOwn, "replacing"))) return;
-      while (isOwn() && this.#cluster.running(db).length > 0) yield;
-      if (!isOwn()) return;
-      this.#replaceFiles();
+    if (this.#record?.isReverted) return yield* this.#revert(isOwn);
+    if (this.#record?.phase !== "ending") {
+      if (!(yield* this.#stop(isOwn, "replacing"))) return;
+      for (const data of own.data) {
+        yield;
+        if (!isOwn()) return;
+        check(this.#confirmed.has(own.id), "confirmed: files are replaced without a plan");
+        const isFound = this.#disk.replace(own, data, { schema: 1 });
+        check(isFound, "kept: an undo has stopped the services, and its files are gone");
+      }
       for (const phase of ["replacing", "starting"] as const)
         if (!(yield* this.#advance(isOwn, phase))) return;
       while (isOwn() && this.#cluster.serving(db).length === 0) yield;
@@ -132,22 +156,87 @@ volumes: {data: {}}`);
       }
     }
     if (!(yield* this.#advance(isOwn, "ending"))) return;
-    if (this.#record && (yield* this.#propose(this.#record, true)))
-      this.#context.count("restores finished");
+    if (this.#record && (yield* this.#propose(this.#record, { hasEnded: true })))
+      this.#context.count(own.undoes === undefined ? "restores finished" : "restores undone");
   }
 
-  #plan(): Restore {
-    const { state } = this.#cluster;
-    const [location] = locationsOfData(state, volume);
-    const store = findStore(state, { volume, location, backup: undefined, isAlone: false });
-    assert(store, "the volume has a database");
-    const backup = { source: volume, id: "1", atMs: this.#backupAtMs };
-    const data = [{ volume, node: "n1", service: db, slot: 1, hadData: true, ...backup } as const];
-    const scope = { data, within: undefined, isCopy: false };
-    const { warnings: _warnings, ...services } = planServices(state, store, scope);
-    const id = String(this.#context.serial());
-    const common = { id, attempt: state.index, author: id, isServer: true } as const;
-    return { ...common, phase: "downloading", data, ...services };
+  *#abort(): RestoreCommand {
+    const earlier = this.#record;
+    if (earlier === undefined || !this.#isBegun) return;
+    const attempt = earlier.attempt + 1;
+    if (!(yield* this.#propose({ ...earlier, attempt }, { isTakeover: true }))) return;
+    yield* this.#revert(() => this.#record?.attempt === attempt && this.#record.id === earlier.id);
+  }
+
+  *#revert(isOwn: () => boolean): RestoreCommand {
+    const restore = this.#record;
+    if (restore === undefined || (restore.phase === "ending" && !restore.isReverted)) return;
+    if (restore.phase !== "ending") {
+      if (!(yield* this.#stop(isOwn, "reverting"))) return;
+      for (const data of restore.data) {
+        yield;
+        if (!isOwn()) return;
+        this.#disk.revert(restore, data);
+      }
+    }
+    if (!(yield* this.#advance(isOwn, "ending"))) return;
+    for (const { volume } of restore.data) this.#disk.discard({ id: restore.id, volume });
+    if (this.#record && (yield* this.#propose(this.#record, { hasEnded: true })))
+      this.#context.count("restores aborted");
+  }
+
+  *#stop(isOwn: () => boolean, phase: RestorePhase): Generator<void, boolean> {
+    if (!(yield* this.#advance(isOwn, phase))) return false;
+    const isRunning = ({ key }: { key: typeof db }) => this.#cluster.running(key).length > 0;
+    const { databases = [], clients = [], data = [] } = this.#record ?? {};
+    while (isOwn() && [...databases, ...clients].some(isRunning)) yield;
+    const isInUse = data.some(({ service: key = db }) => isRunning({ key }));
+    check(!(isOwn() && isInUse), "clients: files change under a running service");
+    return isOwn();
+  }
+
+  #backUp(): void {
+    for (const volume of volumes) {
+      if (findRestoreOfData(this.#cluster.state, volume)) continue;
+      const before = this.#before.get(volume);
+      const isRestored = before !== undefined && before !== this.#disk.liveOf(volume);
+      check(!isRestored, `backups: ${volume} is backed up before its restore has ended`);
+    }
+  }
+
+  /** Follows `ReplacedDataExpiry`. */
+  #expire(): void {
+    const { state, now } = this.#cluster;
+    for (const replaced of state.replacedData ?? []) {
+      const isEarly = isSurplus(state, replaced);
+      if ((replaced.untilMs > now && !isEarly) || isBeingBroughtBack(state, replaced)) continue;
+      const files = this.#disk.keptOf(replaced);
+      if (isEarly && files) this.#owed.delete(files);
+      this.#disk.discard(replaced);
+      const { id, volume, node } = replaced;
+      this.#commit({ kind: "drop_replaced_data", id, volume, node, isDeleted: true });
+      this.#context.count("replaced data deleted");
+    }
+  }
+
+  /** Whatever a restore has replaced is either back, or another restore can bring it back. */
+  #checkReplacedData(): void {
+    const { state, now } = this.#cluster;
+    if (this.#isBegun) {
+      if (this.#before.size === 0)
+        this.#before = new Map(volumes.map((volume) => [volume, this.#disk.liveOf(volume)]));
+      return;
+    }
+    for (const files of this.#before.values()) this.#owed.set(files, now + keepMs);
+    this.#before.clear();
+    const live = volumes.map((volume) => this.#disk.liveOf(volume));
+    const kept = listReplacedData(state).map((replaced) => this.#disk.keptOf(replaced));
+    for (const [files, untilMs] of this.#owed)
+      check(
+        untilMs <= now || [...live, ...kept].includes(files),
+        "kept: replaced data is lost before its time",
+      );
+    check(!kept.includes(undefined), "kept: the state offers replaced data that is gone");
   }
 
   *#advance(isOwn: () => boolean, phase: RestorePhase): Generator<void, boolean> {
@@ -157,23 +246,25 @@ volumes: {data: {}}`);
     if (!this.#isBegun) requireCurrentPlan(state, before);
     const replans = phase === "replacing" || phase === "migrating";
     const restore = replans ? replanServices(state, before, undefined) : before;
-    return yield* this.#propose({ ...restore, phase });
+    return yield* this.#propose({
+      ...restore,
+      phase,
+      ...(phase === "reverting" && { isReverted: true }),
+    });
   }
 
   /** Other commands may be committed between the reading of the state and this one. */
-  *#propose(restore: Restore, hasEnded?: true): Generator<void, boolean> {
+  *#propose(
+    restore: Restore,
+    flags: { hasEnded?: true; isTakeover?: true } = {},
+  ): Generator<void, boolean> {
     yield;
     const wasBegun = this.#isBegun;
     const nowMs = this.#cluster.now;
-    const isAccepted = this.#commit({ kind: "record_restore", restore, hasEnded, nowMs });
+    const isAccepted = this.#commit({ kind: "record_restore", restore, ...flags, nowMs });
     const hasGoneBack = isAccepted && wasBegun && restore.phase === "downloading";
     check(!hasGoneBack, "begun: a restore that has stopped services is treated as a download");
     return isAccepted;
-  }
-
-  #replaceFiles(): void {
-    this.#schema = 1;
-    this.#context.trace.line(() => "FILES REPLACED");
   }
 
   #commit(command: Command): boolean {
@@ -182,6 +273,7 @@ volumes: {data: {}}`);
     const phase = command.kind === "record_restore" ? command.restore.phase : "";
     this.#context.trace.line(() => `${command.kind} ${phase}: ${outcome.kind}`);
     this.#cluster.state = state;
+    this.#checkReplacedData();
     return outcome.kind !== "rejected";
   }
 
@@ -202,7 +294,7 @@ volumes: {data: {}}`);
     );
     if (!this.#isBegun)
       check(specs.every(isAsWanted), "stops: the services have other stops than the users'");
-    if (this.#record?.phase !== "starting") return;
+    if (this.#record?.phase !== "starting" || !findRestoreOfData(state, databaseVolume)) return;
     const running = specs.filter(
       (spec) => /^(?:web|worker\d+)$/.test(spec.name) && !isHalted(spec),
     );
@@ -213,7 +305,7 @@ volumes: {data: {}}`);
     for (const run of this.#cluster.state.services.get(migration)?.runs ?? []) {
       if (run.state !== "succeeded" || this.#finishedRuns.has(run.number)) continue;
       this.#finishedRuns.add(run.number);
-      this.#schema = this.#versionOf(run.revision);
+      this.#disk.liveOf(databaseVolume).schema = this.#versionOf(run.revision);
     }
   }
 }

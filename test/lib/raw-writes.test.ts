@@ -35,7 +35,10 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
     3,
     "synced before its rename, and repeated after a crash",
   ],
-  "src/features/backups/io/databases/kept-files.ts": [1, "followed by a sync of the file system"],
+  "src/features/backups/io/databases/kept-files.ts": [
+    2,
+    "followed by a sync of the file system, or before it is deleted",
+  ],
   "src/agent/runtime/io/cgroup-pauses.ts": [
     2,
     "cgroup files, and a list of them that a reboot ends",

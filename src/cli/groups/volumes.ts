@@ -161,7 +161,10 @@ function addSnapshotCommands(volume: Command): void {
       .command("snapshot")
       .description("take a snapshot that stays until it is removed")
       .argument("<VOLUME>")
-      .option("--rm <SNAPSHOT>", "remove this manual or diverged snapshot instead")
+      .option(
+        "--rm <SNAPSHOT>",
+        "remove this manual or diverged snapshot, or replaced data, instead",
+      )
       .option(...yesFlag),
     async (session, [name], options) =>
       options.rm === undefined
@@ -172,7 +175,7 @@ function addSnapshotCommands(volume: Command): void {
     volume
       .command("snapshots")
       .description("list a volume's snapshots on all nodes, and its backups")
-      .argument("<VOLUME>")
+      .argument("<VOLUME>", "or a project, a service, or a folder such as ./data")
       .option(...from)
       .option(...secret)
       .option(...secretFile),
@@ -193,18 +196,18 @@ function addSnapshotCommands(volume: Command): void {
   clientAction(
     volume
       .command("restore")
-      .description("return a volume to an earlier state, or copy that into another volume")
-      .argument("<VOLUME>")
+      .description("return a project or a volume to an earlier state, or copy that into another")
+      .argument("<VOLUME>", "or a project, a service, or a folder such as ./data")
       .option("--at <TIME>", `the last state until then: ${timeForms}`)
       .option("--snapshot <SNAPSHOT>", "an id from volume snapshots, or diverged")
-      .option("--as <NAME>", "fill this other volume, and leave the original as it is")
+      .option("--as <NAME>", "fill this other volume or project, and leave the original as it is")
       .option(...from)
       .option(...secret)
       .option(...secretFile)
       .option("--node <NODE>", "with --from: restore on this node")
       .option("--replica <SLOT>", "with --from: the replica whose backup to use")
-      .option("--replace", "with --from: delete the present data, if no snapshot can keep it")
-      .option("--abort", "undo the unfinished restore of a database")
+      .option("--replace", "replace the present data, also without a terminal")
+      .option("--abort", "undo an unfinished restore")
       .option(...yesFlag)
       .option(...detach),
     async (session, [name], options) =>

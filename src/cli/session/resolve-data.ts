@@ -17,7 +17,11 @@ export type NamedData = {
   readonly name: string;
   /** The names by which the API knows its data. Never empty. */
   readonly volumes: readonly string[];
+  /** Those of the whole cluster. */
+  readonly records: Records;
 };
+
+type Match = Omit<NamedData, "records">;
 
 /**
  * A volume comes before a project of the same name, and that before a service. `shop/` is always the
@@ -31,6 +35,14 @@ export async function resolveData(
   known: Named = [],
 ): Promise<NamedData> {
   const records = await session.client.call("listStorage", { signal: session.signal });
+  return { ...(await findData(session, text, { known, records })), records };
+}
+
+async function findData(
+  session: Session,
+  text: string,
+  { known, records }: { readonly known: Named; readonly records: Records },
+): Promise<Match> {
   if (isPath(text)) return toVolume(await resolveFolder(session, text, records));
   if (/^[^/]+\/$/.test(text)) return requireProject(records, text.slice(0, -1));
   const all = [...known, ...records];
@@ -58,7 +70,7 @@ function isPath(text: string): boolean {
   return /^(?:[./]|~\/)/.test(text);
 }
 
-function toVolume(name: string): NamedData {
+function toVolume(name: string): Match {
   return { kind: "volume", name, volumes: [name] };
 }
 
@@ -87,7 +99,14 @@ async function resolveFolder(session: Session, text: string, records: Records): 
   return path;
 }
 
-function findProject(records: Records, namespace: string): NamedData | undefined {
+/** The project that some data belongs to. */
+export function findProjectOf(records: Records, volume: string): Match | undefined {
+  const record = records.find(({ name }) => name === volume);
+  const namespace = record && (record.namespace ?? listUsers(record)[0]?.split("/")[0]);
+  return namespace === undefined ? undefined : findProject(records, namespace);
+}
+
+function findProject(records: Records, namespace: string): Match | undefined {
   const volumes = listNames(
     records,
     (record) =>
@@ -97,7 +116,7 @@ function findProject(records: Records, namespace: string): NamedData | undefined
   return volumes.length > 0 ? { kind: "project", name: namespace, volumes } : undefined;
 }
 
-function requireProject(records: Records, namespace: string): NamedData {
+function requireProject(records: Records, namespace: string): Match {
   const project = findProject(records, namespace);
   if (project !== undefined) return project;
   throw new CliError(

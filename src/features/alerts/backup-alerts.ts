@@ -15,6 +15,7 @@ import {
   continueRestoreCommand,
   listBegunRestores,
   listHeldServices,
+  nameOfRestore,
   volumeOfRestore,
 } from "../../model/state/backups/restores.ts";
 import { recentDrop, sizeAfterDrop } from "../../model/state/backups/size-drop.ts";
@@ -58,14 +59,14 @@ export function detectBackupAlerts(context: AlertContext): readonly AlertCandida
 function toRestoreAlert(restore: Restore): AlertCandidate {
   const name = volumeOfRestore(restore);
   const command = continueRestoreCommand(restore);
-  const [namespace] = restore.data[0]?.service.split("/") ?? [];
+  const [namespace] = restore.data[0]?.service?.split("/") ?? [];
   const held = listHeldServices(restore)
     .map(({ key }) => key)
     .filter((key) => key.startsWith(`${namespace}/`));
   return {
     ...volumeWarning({ name, namespace }, "restore_unfinished"),
     delayMs: restoreGraceMs,
-    cause: `The restore of ${name} has not finished, so its backups wait${held.length > 0 ? `, and these services are stopped: ${held.join(", ")}` : ""}.`,
+    cause: `The restore of ${nameOfRestore(restore)} has not finished, so its backups wait${held.length > 0 ? `, and these services are stopped: ${held.join(", ")}` : ""}.`,
     remedy: "If its command was interrupted, continue the restore, or undo it.",
     actions: [
       commandAction("Continue", command, name),

@@ -189,6 +189,7 @@ function describeClusterCommand(
     // Steps of operations that are audited as a whole, and commands that daemons issue on their
     // own.
     case "record_restore":
+    case "drop_replaced_data":
     case "lock_volumes":
     case "unlock_volumes":
     case "forget_volume":

@@ -9,7 +9,7 @@ import { type BackupSubject, isBackupOf } from "./claim-backups.ts";
 import { describeFutureDates, selectUntil } from "./order.ts";
 import { hasSiblings, replicaOf } from "./volume-snapshot.ts";
 
-type Request = BackupSubject & {
+export type BackupRequest = BackupSubject & {
   readonly repository: string;
   /** The data whose backup is wanted, if the cluster knows of it. */
   readonly location: StorageLocation | undefined;
@@ -21,7 +21,7 @@ type Request = BackupSubject & {
 type Choice = { readonly backup: BackupView; readonly warning?: string };
 
 /** `all` has the backups of the volume and its siblings, in the order of their making. */
-export function chooseBackup(all: readonly BackupView[], request: Request): Choice {
+export function chooseBackup(all: readonly BackupView[], request: BackupRequest): Choice {
   const { volume, location, id, atMs } = request;
   const { replica = location && replicaOf(location) } = request;
   const candidates = all.filter((each) => {
@@ -68,7 +68,7 @@ export function chooseBackup(all: readonly BackupView[], request: Request): Choi
 export function describeShortfall(
   all: readonly BackupView[],
   chosen: BackupView,
-  { volume, location, atMs = Infinity }: Pick<Request, "volume" | "location" | "atMs">,
+  { volume, location, atMs = Infinity }: Pick<BackupRequest, "volume" | "location" | "atMs">,
 ): string | undefined {
   const last = location?.backup?.success;
   if (last === undefined || last.id === chosen.id) return undefined;
@@ -85,7 +85,7 @@ export function describeShortfall(
 export function requireRecordedBackup(
   all: readonly BackupView[],
   chosen: BackupView,
-  request: Request & { readonly nowMs: number },
+  request: BackupRequest & { readonly nowMs: number },
 ): void {
   const { id, atMs, location } = request;
   if (id !== undefined || atMs !== undefined) return;
@@ -127,7 +127,10 @@ function narrowToOwn(backups: readonly BackupView[], location: StorageLocation |
 }
 
 /** Deleting the backup of a failed attempt may have failed as well. */
-function describeFailedAttempt({ id, atMs, lineage }: BackupView, location: Request["location"]) {
+function describeFailedAttempt(
+  { id, atMs, lineage }: BackupView,
+  location: BackupRequest["location"],
+) {
   const { success, failure, sinceMs = 0 } = location?.backup ?? {};
   if (!failure || lineage !== location?.backup?.lineage) return undefined;
   return atMs > (success?.atMs ?? sinceMs) && atMs <= failure.atMs
@@ -152,7 +155,7 @@ function ambiguityError(problem: string, choices: readonly BackupView[]): ApiErr
   );
 }
 
-function noBackupError({ volume, repository, id, atMs, replica }: Request): ApiError {
+function noBackupError({ volume, repository, id, atMs, replica }: BackupRequest): ApiError {
   const whose =
     replica === undefined || replica === "1" ? volume : `replica ${replica} of ${volume}`;
   const until = atMs === undefined ? "" : ` until ${formatIsoTime(atMs)}`;

@@ -130,6 +130,9 @@ export const eventReasons = {
     "A standby replaced a volume's failed primary. Writes after the named snapshot are missing. If the primary returns, it keeps them as a diverged snapshot.",
   ),
   VolumeRestored: normal("A volume was returned to an earlier state."),
+  ReplacedDataDeleted: warning(
+    "Data that a restore had replaced was deleted before its time, so that restore can no longer be undone.",
+  ),
   StandbyInSync: normal("A standby has caught up, and can take over."),
   StandbyOutOfSync: warning(
     "A standby lags by more than `max_loss`, so it is not promoted automatically. See `skein volume ls`.",

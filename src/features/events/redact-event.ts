@@ -71,6 +71,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   VolumeMoved: true,
   VolumeFailedOver: true,
   VolumeRestored: true,
+  ReplacedDataDeleted: true,
   StandbyInSync: true,
   StandbyOutOfSync: true,
   VolumeWorkFailed: false,

@@ -14,6 +14,7 @@ const variants =
 
 /** Matches `mariadb` and `mongodb-community-server`, but not `mongo-express` or `postgres-backup`. */
 const serverName = new RegExp(`(?:^|[-_])(?:${products})[\\d.]*(?:[-_](?:${variants}))*$`);
+const cacheName = new RegExp(`^(?:redis|valkey|keydb|dragonfly|rabbitmq)(?:-(?:${variants}))*$`);
 const searchServerName = /elasticsearch|opensearch|wazuh-indexer|^elk$/;
 /** Images that have a database's name, but none of its files. */
 const toolName =
@@ -39,6 +40,17 @@ export function isRedis(container: Container): boolean {
   const targets = container.mounts.map(({ target }) => target).filter(isDataDirectory);
   const names = [baseName(repositoryOf(container.image)), ...listPrograms(container), ...targets];
   return keepsDatabase(container) && names.some((name) => /redis|valkey|keydb/.test(name));
+}
+
+/** Whether a mount, or without one the anonymous volumes, has the entries of a cache or a queue. */
+export function isCacheOrQueue(template: TaskTemplate, mount: MountSpec | undefined): boolean {
+  const isCache = ({ template: { image } }: { readonly template: Container }) =>
+    cacheName.test(baseName(repositoryOf(image)));
+  if (!containersOf(template).every(isCache)) return false;
+  if (mount === undefined) return true;
+  return (
+    isDataDirectory(mount.target) || /^\/(?:var\/lib|bitnami)\/rabbitmq(?:\/|$)/.test(mount.target)
+  );
 }
 
 /** Whether a template's port 9200 is that of Elasticsearch or its like, even one without storage. */

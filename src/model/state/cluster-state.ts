@@ -13,6 +13,7 @@ import type { Owners } from "./admission/resource.ts";
 import type { AlertRecord, ExpiredJob } from "./alert-record.ts";
 import type { Automations } from "./automation/automation.ts";
 import type { ClusterBackup } from "./backups/cluster-backup.ts";
+import type { ReplacedData } from "./backups/replaced-data.ts";
 import type { Restore } from "./backups/restore-record.ts";
 import { maxClusterVersion } from "./fsm/cluster-version.ts";
 import type { HttpsState } from "./https.ts";
@@ -251,8 +252,10 @@ export type ClusterState = {
   readonly volumeHomes: ReadonlyMap<string, NodeId>;
   /** Absent if there are none. */
   readonly volumeLocks?: readonly VolumeLock[];
-  /** The unfinished restores of databases. Absent if there are none. */
+  /** The unfinished restores. Absent if there are none. */
   readonly restores?: readonly Restore[];
+  /** What finished restores have kept, oldest first. Absent if there is none. */
+  readonly replacedData?: readonly ReplacedData[];
   /** By id. Absent if there are none. */
   readonly volumeGroups?: VolumeGroups;
   /** Absent until an off-site backup of this state is configured or restored. */

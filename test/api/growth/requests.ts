@@ -52,6 +52,7 @@ export const uncounted = {
     "beginRestore",
     "advanceRestore",
     "runRestoreStep",
+    "removeReplacedData",
   ],
   "It needs another node, or a lost quorum.": [
     "removeNode",

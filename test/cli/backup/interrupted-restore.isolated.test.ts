@@ -1,7 +1,5 @@
 // A database's restore whose command or daemon ends at any step.
 
-import { readdirSync } from "node:fs";
-import { dirname } from "node:path";
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
@@ -36,10 +34,10 @@ function expectEnded(
   rows: string,
   step: string,
 ) {
-  const left = readdirSync(dirname(cluster.directoryOf("shop_data")));
+  const left = cluster.listLeftovers("shop_data");
   t.strictSame(
     [cluster.rowsOf("shop_data"), cluster.listHalted(), left, cluster.world.state.restores],
-    [rows, ["shop/worker"], ["_data"], undefined],
+    [rows, ["shop/worker"], [], undefined],
     step,
   );
 }

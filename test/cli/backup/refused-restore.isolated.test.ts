@@ -2,7 +2,7 @@
 
 import t, { type Test } from "tap";
 import type { RouteInput } from "../../../src/api/contract/routes.ts";
-import { restoreDatabase } from "../../../src/cli/commands/storage/restore/restore-database.ts";
+import { restoreData } from "../../../src/cli/commands/storage/restore/restore-data.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { RestorePhase } from "../../../src/model/state/backups/restore-record.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
@@ -68,17 +68,15 @@ t.test("a restore stops nothing while a lock that its download has allowed is he
 });
 
 t.test("plain files, archives and copies for another node stop no database", async (t) => {
-  const { begin, addBackup, session } = await arrange(t);
+  const { begin, addBackup } = await arrange(t);
   const plan = async (body: object, volume?: string) =>
     (await begin({ ...body, dryRun: true }, volume)).restore;
   t.strictSame((await plan({}))?.databases, [{ key: "shop/db" }]);
   t.equal(await plan({ node: "b" }), null, "the data stays in use on its own node");
   t.equal(await plan({ as: "shop_copy" }), null, "no service uses the new volume");
   addBackup("shop_uploads", saved, { database: undefined });
-  t.equal(await plan({}, "shop_uploads"), null, "plain files");
+  t.strictSame((await plan({}, "shop_uploads"))?.databases, [], "plain files");
   t.equal(await plan({ snapshots: [] }, "shop_uploads"), null, "a snapshot of plain files");
-  const request = { volume: "shop_uploads", source: {}, body: {} };
-  t.notOk(await restoreDatabase(session(), request, { yes: true }), "the command leaves them");
   addBackup("shop_data", saved, { isArchive: true });
   t.equal(await plan({}), null, "an archive");
 });
@@ -86,7 +84,8 @@ t.test("plain files, archives and copies for another node stop no database", asy
 t.test("the volume of a removed database is restored as plain files", async (t) => {
   const { begin, context } = await arrange(t);
   await context.submit({ kind: "remove_namespace", namespace: "shop" }, options);
-  t.equal((await begin({ replace: true })).restore, null);
+  const { restore } = await begin({ replace: true });
+  t.strictSame([restore?.databases, restore?.clients], [[], []]);
 });
 
 t.test("a store does not return to snapshots unless each member has one", async (t) => {
@@ -119,7 +118,7 @@ t.test("no file is replaced while an operation on its pool may still run", async
   };
   const request = { volume: "shop_data", source: {}, body: {} };
   await t.rejects(
-    restoreDatabase(session({ client: { ...client, call } as never }), request, { yes: true }),
+    restoreData(session({ client: { ...client, call } as never }), request, { yes: true }),
     { code: "unreachable", message: /The failover of shop_data continues/ },
   );
   t.equal(rowsOf("shop_data"), "present");
@@ -136,11 +135,11 @@ t.test("a restore whose node was removed fails, and can still be undone", async 
   ]);
 });
 
-t.test("a restore that deletes the replaced files is neither undone nor repeated", async (t) => {
+t.test("a restore that has succeeded is neither aborted nor repeated", async (t) => {
   const { begin, advance, restore, world, restic } = await arrange(t);
   await begin({ replace: true });
   await advance("ending");
-  await t.rejects(restore("shop_data", { abort: true }), /can no longer be undone/);
+  await t.rejects(restore("shop_data", { abort: true }), /can no longer be aborted/);
   t.equal(world.state.restores?.[0]?.phase, "ending");
   await restore("shop_data", { detach: true });
   t.strictSame([world.state.restores, restic.callsOf("restore")], [undefined, []]);

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import t from "tap";
-import { restoreInRebuild } from "../../../src/cli/commands/storage/restore/restore-database.ts";
+import { restoreInRebuild } from "../../../src/cli/commands/storage/restore/restore-data.ts";
 import { restoreVolumes } from "../../../src/client/backup/rebuild/restore-volumes.ts";
 import { serviceKey, whenCell } from "../../../src/lib/index.ts";
 import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
@@ -14,7 +14,7 @@ const replace = { replace: true };
 
 t.test("the clients stop for a restore, and start on the restored data", async (t) => {
   const cluster = await startRestoredCluster(t, project("shop"), project("blog"));
-  const { starts, output, restore, rowsOf, directoryOf, listHalted, world } = cluster;
+  const { starts, output, restore, rowsOf, listHalted, world } = cluster;
   const id = cluster.addBackup("shop_data", saved);
   cluster.steer("shop/worker", "stop");
   starts.length = 0;
@@ -26,7 +26,7 @@ t.test("the clients stop for a restore, and start on the restored data", async (
   t.strictSame(listHalted(), ["shop/worker"], "only what it has stopped is started");
   t.match(output.join(""), "stopped until it is healthy: shop/report, shop/web.");
   t.match(output.join(""), `restored shop_data on a from backup ${id}`);
-  t.strictSame(readdirSync(dirname(directoryOf("shop_data"))), ["_data"], "nothing is left");
+  t.strictSame(cluster.listLeftovers("shop_data"), []);
   t.equal(world.state.restores, undefined);
 });
 

@@ -22,9 +22,11 @@ import { jobHandlers } from "../../../src/features/services/job-handlers.ts";
 import { rolloutHandlers } from "../../../src/features/services/rollout-handlers.ts";
 import { serviceHandlers } from "../../../src/features/services/service-handlers.ts";
 import { taskHandlers } from "../../../src/features/services/task-handlers.ts";
+import { storageHandlers } from "../../../src/features/volumes/io/storage-handlers.ts";
 import { type Cell, type ServiceKey, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { defaultBackup } from "../../../src/model/spec/storage/protection-defaults.ts";
+import { listReplacedData } from "../../../src/model/state/backups/replaced-data.ts";
 import {
   type ClusterState,
   type Observations,
@@ -219,6 +221,13 @@ export async function startRestoredCluster(t: Test, ...manifests: readonly strin
     restartDaemon: () => {
       daemon.backups = new NodeBackups(deps);
     },
+    /** The files beside a volume that the state does not record as replaced data. */
+    listLeftovers: (volume: string) =>
+      readdirSync(dirname(directoryOf(volume))).filter(
+        (name) =>
+          name !== "_data" &&
+          !listReplacedData(world.state).some(({ id }) => name === `.skein-replaced-${id}-_data`),
+      ),
     listHalted: () =>
       [...world.state.services]
         .filter(([, service]) => isHalted(service.spec))
@@ -314,6 +323,7 @@ async function serve(t: Test, context: BackupDeps & { backups: unknown }, socket
       ...bindHandlers(rolloutHandlers, deps),
       ...bindHandlers(taskHandlers, deps),
       ...bindHandlers(jobHandlers, deps),
+      ...bindHandlers(storageHandlers, context as never),
       ...bindHandlers(volumeBackupHandlers, context as never),
       ...bindHandlers(databaseRestoreHandlers, context as never),
     },
@@ -330,7 +340,6 @@ async function serve(t: Test, context: BackupDeps & { backups: unknown }, socket
   const fixed: Readonly<Record<string, unknown>> = {
     status: { quorum: { hasQuorum: true } },
     listProtectedVolumes: [],
-    listStorage: [],
     listReleases: [],
     listEvents: { events: [] },
     why: { pending: [] },

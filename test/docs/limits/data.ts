@@ -21,6 +21,10 @@ import {
   minIntervalMs,
 } from "../../../src/model/spec/storage/protection-defaults.ts";
 import { maxDataRules } from "../../../src/model/state/backups/cluster-backup.ts";
+import {
+  maxReplacedCopies,
+  replacedDataKeptMs,
+} from "../../../src/model/state/backups/replaced-data.ts";
 import { maxClaimsPerSet } from "../../../src/model/state/claims/claims.ts";
 import { maxPoolsPerNode } from "../../../src/model/state/replication/replication-report.ts";
 
@@ -45,6 +49,10 @@ export const limits: readonly (readonly [what: string, limit: string])[] = [
     `${count(maxWholeFiles)} files and ${formatBytes(maxWholeBytes)}. If there are more, they are held by hard links`,
   ],
   ["Names that the cluster's backup includes or excludes", count(maxDataRules)],
+  [
+    "Data that restores have replaced, for each volume",
+    `${maxReplacedCopies} copies, each for ${formatDuration(replacedDataKeptMs)}`,
+  ],
   ["Shortest retention of backups", formatDuration(minBackupKeepMs)],
   [
     "Size of a backup file",

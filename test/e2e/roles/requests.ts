@@ -238,6 +238,10 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
       body: { attempt: 1, step: "probe", position: 0 },
     }),
   },
+  removeReplacedData: {
+    role: "deploy",
+    scoped: (fixture) => ({ params: { ...noVolume(fixture).params, id: "1" } }),
+  },
   importVolume: {
     role: "deploy",
     scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9", pieces: [] } }),

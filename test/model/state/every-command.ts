@@ -534,10 +534,12 @@ const script: Script = {
   ],
   unlock_volumes: () => [{ id: "l1", home: second }],
   record_restore: () => {
+    const data = { slot: 1, id: "1-1", atMs: 0, hadData: true } as const;
     const restore = {
       id: "r1",
       attempt: 1,
-      data: [{ volume, node: "spare2", service: db, slot: 1, source: volume, id: "1-1", atMs: 0 }],
+      keepMs: 1,
+      data: [{ ...data, volume, node: "spare2", service: db, source: volume }],
       databases: [{ key: db }],
       clients: [{ key: scaled }, { key: job }],
       migrations: [],
@@ -549,6 +551,10 @@ const script: Script = {
       { restore: { ...restore, phase: "ending" }, hasEnded: true, nowMs },
     ];
   },
+  drop_replaced_data: () => [
+    { id: "r1", volume, node: "spare2" },
+    { id: "r1", volume, node: "spare2", isDeleted: true },
+  ],
   create_volume_group: () => [
     { namespace, volumes: [volume], policy: defaultReplication, primary: second },
   ],

@@ -1,4 +1,4 @@
-// API contract for the restore of a database, which a client takes through its recorded phases.
+// API contract for a restore, which a client takes through its recorded phases.
 
 import { z } from "zod";
 import { restorePhaseSchema, restoreSchema } from "../../../model/state/backups/restore-record.ts";
@@ -11,12 +11,12 @@ import {
 } from "./volume-backups.ts";
 
 /**
- * - `download` fetches a backup while the database still runs.
- * - `replace` keeps the present files, and restores the backup.
+ * - `download` fetches a backup while the services still run.
+ * - `replace` keeps the present files, and restores the backup or the replaced data.
  * - `prepare` moves the dump out of the restored files, and deletes the inconsistent database.
  * - `probe` waits until the database accepts connections.
  * - `load` loads the dump.
- * - `revert` puts the kept files back, and `discard` deletes them.
+ * - `revert` puts the kept files back, and `discard` deletes what is no longer needed.
  */
 export const restoreStepSchema = z.enum([
   "download",
@@ -34,7 +34,7 @@ const attempt = z.int().positive();
 const snapshotId = z.string().min(1).max(64);
 
 const planSchema = z.object({
-  /** Null if the volume has no database that a service runs, so that only its files are restored. */
+  /** Null if there is neither a database to start nor data to keep, so that the files are just restored. */
   restore: restoreSchema.nullable(),
   /** An earlier command has begun it. */
   isContinued: z.boolean(),
@@ -48,11 +48,15 @@ export const routes = {
   beginRestore: {
     method: "POST",
     path: "/v1/volumes/:volume/restores",
-    summary: "Plan the restore of a database and record it, or take over an unfinished one",
+    summary: "Plan a restore and record it, or take over an unfinished one",
     params,
     body: restoreBodySchema.extend({
-      /** Fills this existing volume instead. */
+      /** The path names a namespace or a service's key, and all its data is restored. */
+      scope: z.enum(["project", "service"]).optional(),
+      /** Fills this existing volume, or the data of this namespace, instead. */
       as: dataName.optional(),
+      /** The `id` of each of the plan's `data`. Another plan is refused. */
+      confirmedIds: z.array(z.string().max(64)).max(1_000).optional(),
       /** Restores snapshots of pools. In a dry run, the data of any other pool has an empty `id`. */
       snapshots: z
         .array(z.strictObject({ volume: dataName, id: snapshotId, atMs: z.number() }))
@@ -93,5 +97,12 @@ export const routes = {
     }),
     response: backupStepSchema,
     stream: true,
+  },
+  removeReplacedData: {
+    method: "DELETE",
+    path: "/v1/volumes/:volume/replaced/:id",
+    summary: "Delete the data of a volume that a restore has replaced and kept",
+    params: params.extend({ id: snapshotId }),
+    response: z.object({}),
   },
 } as const satisfies RouteContracts;

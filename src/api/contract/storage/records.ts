@@ -32,6 +32,10 @@ const recordViewSchema = z.object({
       storePeers: z.array(z.string()).optional(),
     }),
   ),
+  /** What restores have replaced and kept, oldest first. A restore from its `id` brings it back. */
+  replaced: z
+    .array(z.object({ id: z.string(), node: z.string(), atMs: z.number(), untilMs: z.number() }))
+    .optional(),
   /** The backups of its data on each node. */
   coverage: z.array(coverageRowSchema.omit({ repository: true })),
 });

@@ -27,7 +27,7 @@ import type { RepositoryFlags } from "../../backup/repository-secret.ts";
 import { prepareRestore } from "../../backup/restore-state.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { restoreInRebuild } from "../storage/restore/restore-database.ts";
+import { restoreInRebuild } from "../storage/restore/restore-data.ts";
 
 export type RestoreFlags = RepositoryFlags & {
   readonly cluster?: string;

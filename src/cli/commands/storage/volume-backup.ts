@@ -9,8 +9,10 @@ import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
+import type { NamedData } from "../../session/resolve-data.ts";
 import { type Session, show } from "../../session/session.ts";
-import { restoreDatabase } from "./restore/restore-database.ts";
+import { describeOtherData } from "./restore/format-plan.ts";
+import { restoreData } from "./restore/restore-data.ts";
 import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
 
 export type BackupSourceFlags = {
@@ -35,17 +37,14 @@ export type RestoreFlags = YesFlag &
 /** `skein volume restore VOLUME --from REPOSITORY` */
 export async function restoreFromBackup(
   session: Session,
-  volume: string,
+  { volume, records }: { readonly volume: string; readonly records: NamedData["records"] },
   flags: RestoreFlags,
 ): Promise<void> {
   const { client, signal } = session;
-  const { at, snapshot: id, as, node, replica } = flags;
-  if (at !== undefined && id !== undefined)
-    throw new CliError("usage", "Give either --at TIME or --snapshot ID, not both.");
-  const atMs = at === undefined ? undefined : parseAtFlag(at, session.now());
-  const repository = await readBackupSource(session, flags);
-  const body = { ...repository, id, atMs, as, node, replica };
-  if (await restoreDatabase(session, { volume, source: repository, body }, flags)) return;
+  const { source: repository, body } = await readRestoreRequest(session, flags);
+  const describeRest = (restored: readonly string[]) =>
+    describeOtherData(records, { volume, as: flags.as, restored });
+  if (await restoreData(session, { volume, source: repository, body, describeRest }, flags)) return;
   const request = { params: { volume }, signal };
   const [plan] = await Array.fromAsync(
     client.stream("restoreVolumeBackup", { ...request, body: { ...body, dryRun: true } }),
@@ -56,6 +55,7 @@ export async function restoreFromBackup(
   if (plan.warning) session.note(`warning: ${plan.warning}\n`);
   const liveRead = summarizeLiveRead(backup);
   if (liveRead) session.note(`warning: ${source} was ${liveRead}\n`);
+  session.note(describeRest([plan.volume]));
   if (plan.presentData) await confirmReplacement(session, plan, source, flags);
   const decided = { id: backup.id, node: plan.node, replace: flags.replace || !!plan.presentData };
   const stream = client.stream("restoreVolumeBackup", {
@@ -76,7 +76,7 @@ export async function restoreFromBackup(
 
 async function confirmReplacement(
   session: Session,
-  { volume, node, presentData, backup }: BackupStep,
+  { volume, node, presentData }: BackupStep,
   source: string,
   { yes, replace }: RestoreFlags,
 ): Promise<void> {
@@ -84,12 +84,17 @@ async function confirmReplacement(
   session.note(
     `${volume} on ${node} goes back to ${source}, and its tasks restart. The present data is ${isKept ? "kept as a snapshot" : "permanently deleted"}.\n`,
   );
-  if (backup?.siblings.length)
-    session.note(
-      `warning: ${backup.siblings.join(", ")} will not go back with it. If they must match, stop their services and restore each\n`,
-    );
   const refusal = `Nothing was changed. To replace the data of ${volume}, add --replace. To keep it, add --as NAME.`;
   await confirm(session, { yes, question: "Restore it?", ...(!isKept && !replace && { refusal }) });
+}
+
+export async function readRestoreRequest(session: Session, flags: RestoreFlags) {
+  const { at, snapshot: id, as, node, replica } = flags;
+  if (at !== undefined && id !== undefined)
+    throw new CliError("usage", "Give either --at TIME or --snapshot ID, not both.");
+  const atMs = at === undefined ? undefined : parseAtFlag(at, session.now());
+  const source = await readBackupSource(session, flags);
+  return { source, body: { ...source, id, atMs, as, node, replica } };
 }
 
 export async function readBackupSource(

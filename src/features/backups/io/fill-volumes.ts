@@ -51,11 +51,13 @@ export async function replaceFiles(
     1024 * Number.parseInt(await runProgram(["du", "-sk", files.root], { signal }), 10);
   report({ step: "replacing", volume: request.volume });
   // This cannot be undone, so it continues if the client disconnects.
-  return await deps.fillVolume(
+  const filled = await deps.fillVolume(
     { ...toFillRequest(deps, request, destinations), sizeBytes },
     (_, filling) => copyParts(deps, { files, destinations }, filling),
     deps,
   );
+  const spared = all.filter((destination) => !destinations.includes(destination));
+  return { ...filled, spared: spared.map(({ name }) => name) };
 }
 
 /** Like any import, it deletes no files on a file server. */

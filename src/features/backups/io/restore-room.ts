@@ -3,9 +3,10 @@
 import { existsSync } from "node:fs";
 import { rename, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { type Abortable, codeOf } from "../../../lib/index.ts";
+import { type Abortable, codeOf, shellQuoteIfNeeded } from "../../../lib/index.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import { formatBytes } from "../../../lib/units.ts";
+import { listReplacedData } from "../../../model/state/backups/replaced-data.ts";
 import { BackupError } from "../errors.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { listRoots } from "./databases/restore-files.ts";
@@ -71,17 +72,42 @@ export async function canLink(from: string, to: string): Promise<boolean> {
   );
 }
 
-async function requireSpace({ local }: BackupDeps, directory: string, bytes: number) {
-  const { bavail, blocks, bsize } = await statfs(directory);
-  const free = bavail * bsize;
-  const reserve = Math.min(maxReserveBytes, (blocks * bsize) / 10);
-  // Some network file systems report no size.
-  if (blocks === 0 || free >= bytes + reserve) return;
+/** Checks for room in the directory `to`. */
+export async function requireRoomForCopy(
+  deps: BackupDeps,
+  { from, to }: { readonly from: string; readonly to: string },
+  options: Abortable,
+): Promise<void> {
+  await requireSpace(deps, to, await measure([from], [], options));
+}
+
+/** Whether a disk has less than running services need. */
+export async function isLowOnSpace(path: string): Promise<boolean> {
+  const { free, reserve } = await readSpace(path);
+  return free < reserve;
+}
+
+async function requireSpace({ local, state }: BackupDeps, directory: string, bytes: number) {
+  const { free, reserve } = await readSpace(directory);
+  if (free >= bytes + reserve) return;
   const amount = bytes > 0 ? formatBytes(bytes) : "more";
+  const kept = listReplacedData(state.get()).find(
+    ({ node, group }) => node === local.node && !group,
+  );
+  const example = kept
+    ? `, such as the data that an earlier restore has kept: skein volume snapshot ${shellQuoteIfNeeded(kept.volume)} --rm ${kept.id}`
+    : ".";
   throw new BackupError(
     "conflict",
-    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space.`,
+    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space${example}`,
   );
+}
+
+async function readSpace(path: string) {
+  const { bavail, blocks, bsize } = await statfs(path);
+  // Some network file systems report no size.
+  const free = blocks === 0 ? Infinity : bavail * bsize;
+  return { free, reserve: Math.min(maxReserveBytes, (blocks * bsize) / 10) };
 }
 
 /** Files may vanish meanwhile, which `du` reports as a failure. */

@@ -59,6 +59,19 @@ export function startBackups(deps: BackupDeps) {
       logger,
     }),
   );
+  running.use(
+    runWhile({
+      name: "the expiry of replaced data",
+      watch: [state, isSettled],
+      isNeeded: () =>
+        isSettled.get() &&
+        (state.get().replacedData ?? []).some(({ node }) => node === deps.local.node),
+      start: async () =>
+        (await import("./expire-replaced-data.ts")).startExpiringReplacedData(deps),
+      clock,
+      logger,
+    }),
+  );
   const context = { ...deps, backups: serveBackups(deps, load) };
   return {
     handlers: {

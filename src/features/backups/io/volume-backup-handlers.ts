@@ -68,6 +68,10 @@ export function authorizeBackupAccess(
   scope: TokenScope,
 ): void {
   for (const name of [volume, body.as ?? volume]) checkDataOwnership(scope, name);
+  checkRepositoryChoice(body);
+}
+
+export function checkRepositoryChoice(body: Request["body"]): void {
   if ((body.from ?? body.secret ?? body.credentials) === undefined && !body.init) return;
   throw new ForbiddenError(
     "Only an admin may choose or replace a backup repository. Use the volume's own, or ask an admin.",

@@ -19,14 +19,14 @@ import type { Store } from "./members.ts";
 
 /** All services and jobs that may write to the database, or to its files. */
 export function listUsers(state: ClusterState, store: Store): readonly Service[] {
-  const { services, members, isServer } = store;
-  const names = members.flatMap(({ main, others }) => [main, ...others]).map(({ name }) => name);
-  const mounting = allStorageMounts(state).filter(({ name }) => names.includes(name));
+  const { services, volumes, isServer, project } = store;
+  const mounting = allStorageMounts(state).filter(({ name }) => volumes.includes(name));
   const needed = listDependencies(state, services);
   return [...state.services.values()].filter((other) => {
     if (services.includes(other) || isSwitchedOff(other.spec)) return false;
     // A completed service would run again if it were stopped and started.
     if (isServiceComplete(state, other)) return false;
+    if (other.spec.namespace === project) return true;
     if (mounting.some(({ service }) => service === serviceKeyOf(other.spec))) return true;
     if (!isServer || needed.includes(other)) return false;
     return services.some(({ spec }) => mayConnect(state, other.spec, spec));
@@ -73,6 +73,17 @@ export function listDependencies(state: ClusterState, services: readonly Service
   };
   for (const service of services) visit(service);
   return ordered;
+}
+
+/**
+ * What the migrations among some services cannot run without. A service that awaits a migration
+ * itself is left out, since it must not start on the older schema.
+ */
+export function listNeededByMigrations(state: ClusterState, users: readonly Service[]): Service[] {
+  const isAwaited = (job: Service) => isMigration(job.spec, state);
+  return listDependencies(state, users.filter(isAwaited)).filter(
+    (service) => !listDependencies(state, [service]).some(isAwaited),
+  );
 }
 
 /** A job without a schedule cannot be stopped, only removed. */

@@ -1,9 +1,11 @@
 // Finds the services whose database is in a volume, and the other data that must go back with it.
 
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
 import { isDatabase, mayHoldData } from "../../../model/spec/database.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
-import type { Restore } from "../../../model/state/backups/restore-record.ts";
+import type { Restore, RestoredData } from "../../../model/state/backups/restore-record.ts";
+import { projectOfRestore } from "../../../model/state/backups/restores.ts";
 import {
   allStorageMounts,
   type ClusterState,
@@ -31,13 +33,19 @@ type Subject = {
 export type Store = {
   /** Others reach it over the network, whereas SQLite or plain files are part of an application. */
   readonly isServer: boolean;
+  /** They start first, and show whether the restored data works. */
   readonly services: readonly Service[];
-  /** The first has the volume. */
-  readonly members: readonly [Member, ...Member[]];
+  /** The names of the storage records. */
+  readonly volumes: readonly string[];
+  /** The namespace, if all its services stop. */
+  readonly project?: string | undefined;
 };
 
+/** The first member has the volume. */
+type StoreOfVolume = Store & { readonly members: readonly [Member, ...Member[]] };
+
 /** Undefined if no long-running service keeps data in the volume. */
-export function findStore(state: ClusterState, subject: Subject): Store | undefined {
+export function findStore(state: ClusterState, subject: Subject): StoreOfVolume | undefined {
   const { backup, isAlone } = subject;
   const owners = selectOwners(state, subject);
   const [own] = owners;
@@ -50,27 +58,48 @@ export function findStore(state: ClusterState, subject: Subject): Store | undefi
     services.some(({ spec }) => isDatabase(spec.template)) ||
     (backup?.database === undefined && peers.length > 0);
   const toMember = (main: StorageMount) => ({ main, others: listOtherData(state, main) });
-  if (!isServer)
-    return { isServer, services: servicesOf(state, owners), members: [{ main: own, others: [] }] };
+  if (!isServer) {
+    const members = [{ main: own, others: [] }] as const;
+    return { isServer, services: servicesOf(state, owners), volumes: [own.name], members };
+  }
   const replicas = isAlone ? [] : [...listReplicaMounts(state, own), ...peers];
-  return { isServer, services, members: [toMember(own), ...replicas.map(toMember)] };
+  const members = [toMember(own), ...replicas.map(toMember)] as const;
+  const volumes = members.flatMap(({ main, others }) => [main, ...others]).map(({ name }) => name);
+  return { isServer, services, volumes, members };
 }
 
-/** The store of a restore as it is deployed now. Undefined if a service no longer has its volume. */
+/** The store of any data. The services of all but `servers` are its clients. */
+export function buildStore(
+  state: ClusterState,
+  { data, scope }: Pick<Restore, "data" | "scope">,
+  servers: readonly (ServiceKey | undefined)[],
+): Store {
+  const services = [...new Set(servers)].flatMap((key) => (key && state.services.get(key)) ?? []);
+  const volumes = data.map(({ volume }) => recordNameOf(state, volume));
+  return { isServer: services.length > 0, services, volumes, project: projectOfRestore({ scope }) };
+}
+
+/** The store of a restore as it is deployed now. Undefined if a database no longer has its volume. */
 export function findRecordedStore(state: ClusterState, restore: Restore): Store | undefined {
-  const all = allStorageMounts(state);
-  const mounts = restore.data.flatMap(
-    ({ volume, service, slot }) =>
-      all.find(
-        (mount) => mount.name === volume && mount.service === service && mount.slot === slot,
-      ) ?? [],
+  const own = restore.data.filter(({ service }) =>
+    restore.databases.some(({ key }) => key === service),
   );
-  const [main, ...others] = mounts;
-  if (main === undefined || mounts.length < restore.data.length) return undefined;
-  const services = servicesOf(state, mounts);
+  const isMounted = ({ volume, service, slot }: RestoredData) =>
+    allStorageMounts(state).some(
+      (mount) =>
+        mount.name === recordNameOf(state, volume) &&
+        mount.service === service &&
+        mount.slot === slot,
+    );
+  if (!own.every(isMounted)) return undefined;
+  const store = buildStore(
+    state,
+    restore,
+    own.map(({ service }) => service),
+  );
   // A record of cluster version 10 lacks the flag.
-  const isServer = restore.isServer ?? services.some(({ spec }) => isDatabase(spec.template));
-  return { isServer, services, members: [{ main, others }] };
+  const isServer = restore.isServer ?? store.services.some(({ spec }) => isDatabase(spec.template));
+  return { ...store, isServer };
 }
 
 /** Of several writers, such as a server and its exporter, those that look like the database. */

@@ -29,6 +29,20 @@ export function planRevision(state: ClusterState, service: Service, data: Restor
   );
 }
 
+/** Replaced data comes back with the revision that wrote it, if its restore has left that one. */
+export function planReturn(service: Service, to: number | undefined) {
+  if (to === undefined) return undefined;
+  const { spec, revision: from, templates } = service;
+  const template = templates.get(to);
+  const image = template && findServer(spec, template)?.image;
+  if (image === undefined)
+    throw new ApiError(
+      "conflict",
+      `Revision ${to} of ${serviceKeyOf(spec)} has written the replaced data, and no longer exists. Restore a backup instead.`,
+    );
+  return image === findServer(spec)?.image ? undefined : { from, to, image };
+}
+
 /** The last image that worked, and the time until which it had the data to itself. */
 function findLastUpdate(state: ClusterState, service: Service) {
   const [[revision, template] = []] = templatesBefore(service);

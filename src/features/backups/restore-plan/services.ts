@@ -3,8 +3,9 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
 import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
+import type { ReplacedData } from "../../../model/state/backups/replaced-data.ts";
 import type { Restore, RestoredData } from "../../../model/state/backups/restore-record.ts";
-import { volumeOfRestore } from "../../../model/state/backups/restores.ts";
+import { nameOfRestore } from "../../../model/state/backups/restores.ts";
 import {
   type ClusterState,
   nodeName,
@@ -14,31 +15,39 @@ import {
 import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { isHalted } from "../../../model/state/releases/release.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
-import { canBeHeld, listDependencies, listUsers, planMigrations } from "./clients.ts";
+import {
+  canBeHeld,
+  listDependencies,
+  listNeededByMigrations,
+  listUsers,
+  planMigrations,
+} from "./clients.ts";
 import { findRecordedStore, type Store } from "./members.ts";
-import { planRevision } from "./revision.ts";
+import { planReturn, planRevision } from "./revision.ts";
 
 type Scope = {
   readonly data: readonly RestoredData[];
   readonly within: readonly string[] | undefined;
   /** The data is that of another volume, on which none of these migrations has run. */
   readonly isCopy: boolean;
+  /** For an undo, the data that it brings back. */
+  readonly replaced?: readonly ReplacedData[] | undefined;
 };
 
-export function planServices(state: ClusterState, store: Store, { data, within, isCopy }: Scope) {
+export function planServices(state: ClusterState, store: Store, scope: Scope) {
+  const { data, within, isCopy } = scope;
   const { users, partners, clients, hasForeignUsers } = classifyUsers(state, store, within);
   const sinceMs = isCopy ? 0 : timeOfData(data);
   const { repeated, skipped } = planMigrations(state, store, { sinceMs, users });
   const databases = store.services.map((service) => {
-    const own = data.find(({ service: key }) => key === serviceKeyOf(service.spec));
-    const revision = own && !isCopy ? planRevision(state, service, own) : undefined;
+    const revision = chooseRevision(state, service, scope);
     return { ...toHeld(service), ...(revision && { revision }) };
   });
   const running = users.filter((job) => !canBeHeld(job) && job.runs?.at(-1)?.state === "active");
   const warnings = [
     hasForeignUsers &&
-      "services outside this token's namespaces may use the database, and are not stopped",
-    running.length > 0 && `${namesOf(running)} may use the database, and a job is not stopped`,
+      "services outside this token's namespaces may use the data, and are not stopped",
+    running.length > 0 && `${namesOf(running)} may use the data, and a job is not stopped`,
     skipped.length > 0 &&
       `the restored data lacks the work of ${namesOf(skipped)}, which does not run again`,
   ];
@@ -48,6 +57,15 @@ export function planServices(state: ClusterState, store: Store, { data, within, 
     migrations: repeated,
     warnings: warnings.filter((warning) => warning !== false),
   };
+}
+
+function chooseRevision(state: ClusterState, service: Service, { data, isCopy, replaced }: Scope) {
+  const key = serviceKeyOf(service.spec);
+  if (replaced !== undefined)
+    return planReturn(service, replaced.find((kept) => kept.service === key)?.revision);
+  if (isCopy) return undefined;
+  const own = data.filter((restored) => restored.service === key && !restored.isEmptied);
+  return own.map((restored) => planRevision(state, service, restored)).find(Boolean);
 }
 
 /** Adds the clients that were deployed and the migrations that have run since the restore was planned. */
@@ -83,7 +101,7 @@ export function requireCurrentPlan(state: ClusterState, restore: Restore): void 
   if (isMounted && !hasNewRevision && restore.data.every((data) => isInPlace(state, data))) return;
   throw new ApiError(
     "conflict",
-    `The database of ${volumeOfRestore(restore)} has changed or moved since the restore was planned. Nothing was restored. Repeat the command.`,
+    `The data of ${nameOfRestore(restore)} has changed or moved since the restore was planned. Nothing was restored. Repeat the command.`,
   );
 }
 
@@ -102,8 +120,11 @@ function isInPlace(state: ClusterState, { volume, node, hadData, group }: Restor
 function classifyUsers(state: ClusterState, store: Store, within: Scope["within"]) {
   const all = listUsers(state, store);
   const users = all.filter(({ spec }) => isInScope(within, spec.namespace));
-  // The database cannot start without them, so they stop and start with it.
-  const needed = listDependencies(state, store.services);
+  // The database or its migrations cannot run without them, so they stop and start with it.
+  const needed = [
+    ...listDependencies(state, store.services),
+    ...listNeededByMigrations(state, users),
+  ];
   const held = users.filter(canBeHeld);
   const partners = held.filter((user) => needed.includes(user) && !isJobMode(user.spec.mode));
   const clients = held.filter((user) => !partners.includes(user));
@@ -111,7 +132,7 @@ function classifyUsers(state: ClusterState, store: Store, within: Scope["within"
 }
 
 function timeOfData(data: readonly RestoredData[]): number {
-  return Math.min(...data.map(({ atMs }) => atMs));
+  return Math.min(...data.filter(({ isEmptied }) => !isEmptied).map(({ atMs }) => atMs));
 }
 
 function toHeld({ spec }: Service): Restore["clients"][number] {

@@ -3,6 +3,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { reportCoverage } from "../../../model/state/backups/coverage-report.ts";
 import type { CoverageRow } from "../../../model/state/backups/coverage-row.ts";
+import { listReplacedData } from "../../../model/state/backups/replaced-data.ts";
 import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import {
   type ClusterState,
@@ -10,6 +11,7 @@ import {
   locationNodeName,
   memberStatus,
   perNodeSlot,
+  recordNameOf,
   type StorageLocation,
   serviceKeyOf,
   storageOf,
@@ -32,6 +34,9 @@ export function listRecords(context: VolumeContext) {
     node === context.self || memberStatus(context.observations.get(), node) === "alive";
   const coverage = Map.groupBy(rows, ({ name }) => name);
   const backedUp = new Set(volumeBackups(state).map(({ name }) => name));
+  const replaced = Map.groupBy(listReplacedData(state), ({ volume }) =>
+    recordNameOf(state, volume),
+  );
   // Shared storage and scratch space may have no record.
   const unrecorded = rows
     .filter(({ name }) => !storageOf(state).has(name))
@@ -58,6 +63,11 @@ export function listRecords(context: VolumeContext) {
         volumes: location.imageVolumes?.map((volume) => volume.name),
         storePeers: findStorePeers(state, location),
       })),
+      ...(replaced.has(name) && {
+        replaced: replaced
+          .get(name)
+          ?.map(({ id, node, atMs, untilMs }) => ({ id, node, atMs, untilMs })),
+      }),
       coverage: coverage.get(name) ?? [],
     }));
 }

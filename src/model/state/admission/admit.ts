@@ -109,6 +109,8 @@ export function admit(
       return checkNamespace(tenant, command.namespace) ?? checkQuotaKept(state, command.namespace);
     case "record_restore":
       return checkRestore(tenant, command.restore);
+    case "drop_replaced_data":
+      return checkStorage(tenant, command.volume);
     case "lock_volumes":
       return firstDenial(command.lock.volumes, (name) => checkStorage(tenant, name));
     case "update_volume_group":
@@ -262,10 +264,12 @@ export function checkRestore(tenant: Tenant, { data, databases, clients, migrati
       checkService(tenant, key),
     ) ??
     firstDenial(data, ({ volume, service, dump }) => {
-      const spec = dump && tenant.state.services.get(service)?.spec;
+      const spec = dump && service && tenant.state.services.get(service)?.spec;
       return (
         checkStorage(tenant, volume) ??
-        (spec && checkPrivileges(`load a dump into ${service}`, findPrivilegedSettings(spec)))
+        (spec
+          ? checkPrivileges(`load a dump into ${service}`, findPrivilegedSettings(spec))
+          : undefined)
       );
     })
   );

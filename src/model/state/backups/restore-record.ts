@@ -1,4 +1,4 @@
-// The replicated progress of a database's restore. See docs/design/storage.md#restoring-a-database.
+// The replicated progress of a restore. See docs/design/storage.md#restoring-data.
 
 import { z } from "zod";
 import { serviceKeySchema } from "../fsm/id-schemas.ts";
@@ -13,7 +13,7 @@ const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).re
  * - `replacing`, `reverting`: the database and its clients are stopped, and its files change.
  * - `starting`: the database starts, and loads its dump.
  * - `migrating`: the migrations run again.
- * - `ending`: the result is decided, and the replaced files are deleted.
+ * - `ending`: the result is decided, and the files that are no longer needed are deleted.
  */
 export const restorePhaseSchema = z.enum([
   "downloading",
@@ -27,15 +27,17 @@ export const restorePhaseSchema = z.enum([
 const restoredDataSchema = z.object({
   volume: name,
   node: name,
-  /** The service that keeps its database in it, and the slot of that replica. */
-  service: serviceKeySchema,
+  /** The service that keeps its data in it, if one ever has, and the slot of that replica. */
+  service: serviceKeySchema.optional(),
   slot: z.int().nonnegative(),
   /** The volume of which the backup or snapshot was made. */
   source: name,
-  /** Absent for a snapshot of a pool. */
+  /** Absent for a snapshot of a pool, and for data that is brought back or emptied. */
   repository: name.optional(),
   id: z.string().max(64),
   atMs: z.number(),
+  /** It is a cache or a queue without a backup, and starts empty. Its `id` is empty. */
+  isEmptied: flag,
   /** It had data when the restore began. */
   hadData: flag,
   /** The lineage of that data. */
@@ -75,6 +77,14 @@ export const restoreSchema = z.object({
   mayReplace: flag,
   /** The database has clients on the network, whereas SQLite is part of an application. */
   isServer: flag,
+  /** The namespace or the service's key, if the command has named all data of one. */
+  scope: name.optional(),
+  /** The id of the earlier restore whose replaced data it brings back. */
+  undoes: name.optional(),
+  /** How long the data that it replaces is kept afterwards. Absent if that is deleted. */
+  keepMs: z.number().positive().optional(),
+  /** With `keepMs`, when it stopped the services. Set by `apply`. */
+  begunAtMs: z.number().optional(),
   /** The volume that the command has named comes first. */
   data: list(restoredDataSchema),
   databases: list(
@@ -93,6 +103,8 @@ export const restoreCommandSchema = z.object({
   restore: restoreSchema,
   /** Removes the record, and starts the services that it holds. */
   hasEnded: flag,
+  /** Sets only `attempt` and `author`, since the earlier command may have gone on meanwhile. */
+  isTakeover: flag,
   nowMs: z.number(),
 });
 

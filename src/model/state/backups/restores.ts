@@ -1,4 +1,4 @@
-// Finds the unfinished restores of databases, and the services that they keep stopped.
+// Finds the unfinished restores, and the services that they keep stopped.
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
@@ -18,6 +18,12 @@ export function listBegunRestores({ restores = [] }: WithRestores): readonly Res
 /** The record that names some data, even if its restore has not begun. There is at most one. */
 export function findRestoreRecord({ restores }: WithRestores, name: string): Restore | undefined {
   return restores?.find(({ data }) => data.some(({ volume }) => volume === name));
+}
+
+/** `name` is a volume or, with `isScope`, a namespace or a service's key. */
+export function findNamedRestore(state: WithRestores, name: string, isScope: boolean) {
+  if (!isScope) return findRestoreRecord(state, name);
+  return state.restores?.find(({ scope }) => scope === name);
 }
 
 export function findRestoreOfData(state: WithRestores, name: string): Restore | undefined {
@@ -42,17 +48,34 @@ export function listHeldServices({ phase, isReverted, databases, clients }: Rest
   return holdsDatabases ? [...clients, ...databases] : clients;
 }
 
-/** The volume by which commands name a restore. */
+/** The volume by which requests name a restore. */
 export function volumeOfRestore({ data }: Restore): string {
   return data[0]?.volume ?? "";
 }
 
+/** The namespace, if the restore is of a whole project. */
+export function projectOfRestore({ scope }: Pick<Restore, "scope">): string | undefined {
+  return scope?.includes("/") ? undefined : scope;
+}
+
+/** The project or the volume, for messages. */
+export function nameOfRestore(restore: Restore): string {
+  return projectOfRestore(restore) ?? volumeOfRestore(restore);
+}
+
+/** The slash keeps a project from being taken for a volume of the same name. */
+export function restoreProjectCommand(namespace: string): string {
+  return `skein volume restore ${namespace}/`;
+}
+
 export function continueRestoreCommand(restore: Restore): string {
+  const project = projectOfRestore(restore);
+  if (project !== undefined) return restoreProjectCommand(project);
   return `skein volume restore ${shellQuoteIfNeeded(volumeOfRestore(restore))}`;
 }
 
 /** Sentences for whatever an unfinished restore prevents. */
 export function describeUnfinishedRestore(restore: Restore): string {
   const command = continueRestoreCommand(restore);
-  return `The restore of ${volumeOfRestore(restore)} has not finished. If it was interrupted, continue it with \`${command}\`, or undo it with \`${command} --abort\`.`;
+  return `The restore of ${nameOfRestore(restore)} has not finished. If it was interrupted, continue it with \`${command}\`, or undo it with \`${command} --abort\`.`;
 }

@@ -1,6 +1,6 @@
 // Records the progress of restores, and keeps their services stopped whoever tries to start them.
 
-import type { ServiceKey } from "../../../lib/index.ts";
+import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { locationsOfData } from "../backups/data-locations.ts";
@@ -13,25 +13,50 @@ import {
   listHeldServices,
 } from "../backups/restores.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import type { DatabaseRecord } from "../databases/database-record.ts";
+import { isMigration } from "../migrations.ts";
 import { isHalted } from "../releases/release.ts";
-import { recordNameOf } from "../volumes/engine-volumes.ts";
-import { withRecords } from "../volumes/storage-changes.ts";
-import { deleteRun, suspendSchedule } from "./apply-jobs.ts";
+import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
+import { beginReplacing, endReplacing, findUnavailableData } from "./apply-replaced-data.ts";
 import { controlService } from "./apply-service-control.ts";
 import type { Command } from "./command.ts";
 
 const maxRestores = 100;
+const takenOver = "Another command has taken over this restore.";
 
 export function recordRestore(
   state: ClusterState,
+  command: CommandOf<"record_restore">,
+): ApplyResult {
+  const before = state.restores?.find(({ id }) => id === command.restore.id);
+  if (isStale(before, command.restore)) return rejected(state, "stale", takenOver);
+  if (command.isTakeover && before && hasBegun(before))
+    return takeOver(state, before, command.restore);
+  return advance(state, before, command);
+}
+
+/** Of two commands that have read the same record, only the first gets it. */
+function takeOver(state: ClusterState, before: Restore, { attempt, author }: Restore): ApplyResult {
+  if (attempt === before.attempt) return rejected(state, "stale", takenOver);
+  const restore = { ...before, attempt, ...(author && { author }) };
+  const restores = state.restores?.map((other) => (other === before ? restore : other)) ?? [];
+  return accepted(withRestores(state, restores));
+}
+
+function advance(
+  state: ClusterState,
+  before: Restore | undefined,
   { restore: proposed, hasEnded, nowMs }: CommandOf<"record_restore">,
 ): ApplyResult {
   const { restores = [] } = state;
-  const before = restores.find(({ id }) => id === proposed.id);
-  if (isStale(before, proposed))
-    return rejected(state, "stale", "Another command has taken over this restore.");
-  const restore = withStops(state, before, proposed);
+  const begins = before !== undefined && !hasBegun(before) && hasBegun(proposed);
+  const unavailable = begins ? findUnavailableData(state, proposed) : undefined;
+  if (unavailable !== undefined)
+    return rejected(state, "conflict", `The replaced data of ${unavailable} is no longer kept.`);
+  const begunAtMs = begins && proposed.keepMs !== undefined ? nowMs : before?.begunAtMs;
+  const restore = {
+    ...withStops(state, before, proposed),
+    ...(begunAtMs !== undefined && { begunAtMs }),
+  };
   const others = restores.filter((other) => other !== before);
   const isWithdrawal = before !== undefined && !hasBegun(restore);
   const rival = isWithdrawal ? undefined : others.find((other) => excludes(other, restore));
@@ -48,10 +73,24 @@ export function recordRestore(
       next = setHalted(next, key, false, nowMs);
   }
   if (!hasBegun(restore)) return accepted(next);
-  if (before && !hasBegun(before)) next = editDatabases(next, restore, rememberUse);
-  if (hasEnded)
-    next = editDatabases(next, restore, restore.isReverted ? bringBackUse : forgetReplacedUse);
-  return accepted(next);
+  if (begins) next = beginReplacing(next, restore);
+  if (!hasEnded) return accepted(next);
+  if (restore.isReverted) next = repeatLostMigrations(next, restore, nowMs);
+  return accepted(endReplacing(next, restore, nowMs));
+}
+
+/** A migration that was pending when the services stopped has run only on the abandoned data. */
+function repeatLostMigrations(state: ClusterState, restore: Restore, nowMs: number): ClusterState {
+  const { databases, begunAtMs = Infinity } = restore;
+  const namespaces = new Set(databases.map(({ key }) => splitServiceKey(key).namespace));
+  let next = state;
+  for (const [service, { spec, revision, runs = [] }] of state.services) {
+    if (!namespaces.has(spec.namespace) || !isMigration(spec, state)) continue;
+    const first = runs.find((run) => run.revision === revision && run.state === "succeeded");
+    if ((first?.endedAtMs ?? 0) > begunAtMs)
+      next = triggerJob(next, { kind: "trigger_job", service, nowMs }).state;
+  }
+  return next;
 }
 
 /** Whether the record has been taken over, has begun or has ended since the proposer read it. */
@@ -72,35 +111,6 @@ function withStops(state: ClusterState, before: Restore | undefined, proposed: R
   };
   const { clients, databases } = proposed;
   return { ...proposed, clients: clients.map(mark), databases: databases.map(mark) };
-}
-
-function rememberUse(record: DatabaseRecord): DatabaseRecord {
-  return record.use === undefined ? record : { ...record, replacedUse: record.use };
-}
-
-/** The files are back, and so is the image that has run on them. */
-function bringBackUse({ use: _restored, replacedUse, ...record }: DatabaseRecord): DatabaseRecord {
-  return replacedUse === undefined ? record : { ...record, use: replacedUse };
-}
-
-function forgetReplacedUse({ replacedUse: _gone, ...record }: DatabaseRecord): DatabaseRecord {
-  return record;
-}
-
-function editDatabases(
-  state: ClusterState,
-  { data }: Restore,
-  edit: (record: DatabaseRecord) => DatabaseRecord,
-): ClusterState {
-  const records = data.map(({ volume }) => {
-    const name = recordNameOf(state, volume);
-    const record = state.storage?.get(name);
-    const locations = record?.locations.map((location) =>
-      location.database ? { ...location, database: edit(location.database) } : location,
-    );
-    return [name, record && locations && { ...record, locations }] as const;
-  });
-  return withRecords(state, records);
 }
 
 /**

@@ -35,6 +35,7 @@ import {
 import { deleteObject, putObject, recordInspections } from "./apply-objects.ts";
 import { releaseOwner, setOwners } from "./apply-owners.ts";
 import { editPod } from "./apply-pod-edits.ts";
+import { dropReplacedData } from "./apply-replaced-data.ts";
 import { recordRestore } from "./apply-restores.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
@@ -115,6 +116,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return recover(state, command);
     case "record_restore":
       return recordRestore(state, command);
+    case "drop_replaced_data":
+      return dropReplacedData(state, command);
     case "lock_volumes":
       return lockVolumes(state, command);
     case "unlock_volumes":

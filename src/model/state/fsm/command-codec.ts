@@ -12,6 +12,7 @@ import type { Authority } from "../authority.ts";
 import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { finishedServiceSchema } from "../backups/finished-service-schema.ts";
+import { dropReplacedDataSchema } from "../backups/replaced-data.ts";
 import { restoreCommandSchema } from "../backups/restore-record.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { keyCommandSchemas } from "../keys/key-commands.ts";
@@ -181,6 +182,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
   }),
   z.object({ kind: z.literal("recover"), lost: z.array(nodeIdSchema).max(10_000) }),
   restoreCommandSchema,
+  dropReplacedDataSchema,
   z.object({
     kind: z.literal("lock_volumes"),
     lock: z.object({

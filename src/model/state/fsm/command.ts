@@ -7,6 +7,7 @@ import type { AuditCommand } from "../audit-record.ts";
 import type { AutomationCommand } from "../automation/automation.ts";
 import type { ClusterBackupCommand } from "../backups/cluster-backup.ts";
 import type { FinishedService } from "../backups/finished-service-schema.ts";
+import type { DropReplacedData } from "../backups/replaced-data.ts";
 import type { RestoreCommand } from "../backups/restore-record.ts";
 import type {
   ClusterNode,
@@ -95,6 +96,7 @@ export type Command =
   /** Removes these nodes after a permanent loss of quorum. */
   | { readonly kind: "recover"; readonly lost: readonly NodeId[] }
   | RestoreCommand
+  | DropReplacedData
   | { readonly kind: "lock_volumes"; readonly lock: VolumeLock }
   /** Releases a lock. With `home`, the data on the locked nodes is now located on that node. */
   | {

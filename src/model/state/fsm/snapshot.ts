@@ -51,6 +51,7 @@ type StoredState = {
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
   readonly restores?: ClusterState["restores"];
+  readonly replacedData?: ClusterState["replacedData"];
   readonly volumeGroups?: readonly VolumeGroup[];
   readonly alerts?: ClusterState["alerts"];
   readonly expiredJobs?: ClusterState["expiredJobs"];
@@ -127,6 +128,7 @@ function toStoredState(state: ClusterState, digest: StoredDigest | undefined): S
     ...(state.storage && { storage: [...state.storage] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.restores && { restores: state.restores }),
+    ...(state.replacedData && { replacedData: state.replacedData }),
     ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
     ...(state.alerts && { alerts: state.alerts }),
     ...(state.expiredJobs && { expiredJobs: state.expiredJobs }),
@@ -186,6 +188,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.storage && { storage: persistentMap(stored.storage) }),
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
     ...(stored.restores && { restores: stored.restores }),
+    ...(stored.replacedData && { replacedData: stored.replacedData }),
     ...(stored.volumeGroups && {
       volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
     }),

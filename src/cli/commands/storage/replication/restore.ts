@@ -8,11 +8,12 @@ import { parseAtFlag } from "../../../output/parse-time.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
-import { abortRestore, requestPlan, restoreDatabase } from "../restore/restore-database.ts";
+import { abortRestore, requestPlan, restoreData } from "../restore/restore-data.ts";
+import { restoreProject } from "../restore/restore-project.ts";
 import { type RestoreFlags, readBackupSource, restoreFromBackup } from "../volume-backup.ts";
 import { waitUntilRunning, withProgress } from "../volume-transfer.ts";
 import { chooseSnapshotById, chooseSnapshotByTime, describeSnapshot } from "./choose-snapshot.ts";
-import { resolveVolume } from "./find-protected.ts";
+import { resolveProtectedData } from "./find-protected.ts";
 import { followOperation } from "./follow-operation.ts";
 import { formatGroup } from "./format-protection.ts";
 import { fetchSnapshots } from "./snapshots.ts";
@@ -23,18 +24,22 @@ export async function restoreVolume(
   text: string,
   flags: RestoreFlags,
 ): Promise<void> {
-  const { volume, view, hasOnlyBackups } = await resolveVolume(session, text);
+  const { named, isGroup, volume, view, hasOnlyBackups } = await resolveProtectedData(
+    session,
+    text,
+  );
+  if (isGroup) return await restoreProject(session, named, flags);
   const { secret, secretFile, node, replica, replace, snapshot: id = "" } = flags;
   if (flags.abort) return await abortRestore(session, flags.as ?? volume);
   const isBackupId = /^[\da-f]{8,}$/.test(id);
   if (flags.from !== undefined || isBackupId)
-    return await restoreFromBackup(session, volume, flags);
+    return await restoreFromBackup(session, { volume, records: named.records }, flags);
   const source = await readBackupSource(session, flags);
   const atMs = flags.at === undefined ? undefined : parseAtFlag(flags.at, session.now());
   // Only the snapshot that a time or `diverged` selects shows whether the command is a repetition.
   const mayContinue = atMs === undefined && id !== "diverged";
   const body = { onlyContinue: true, as: flags.as, id: flags.snapshot };
-  if (mayContinue && (await restoreDatabase(session, { volume, source, body }, flags))) return;
+  if (mayContinue && (await restoreData(session, { volume, source, body }, flags))) return;
   if (secret ?? secretFile ?? node ?? replica ?? replace ?? hasOnlyBackups)
     throw new CliError("usage", `To restore ${volume} from an off-site backup, add --from backup.`);
   if ((flags.at === undefined) === (flags.snapshot === undefined)) {
@@ -56,7 +61,7 @@ export async function restoreVolume(
     return { fields, note: describeUndo(volume, undo) };
   };
   const request = { volume, source, body: { snapshots }, conclude };
-  if (snapshots && (await restoreDatabase(session, request, flags))) return;
+  if (snapshots && (await restoreData(session, request, flags))) return;
   await restoreInPlace(session, view, { snapshot, known: choices.snapshots }, flags);
 }
 

@@ -7,11 +7,21 @@ import { messageOf } from "../../../../lib/index.ts";
 import { formatAge, formatTable } from "../../../output/table.ts";
 import type { YesFlag } from "../../../session/confirm.ts";
 import { confirmDestructive } from "../../../session/confirm-destructive.ts";
+import type { NamedData } from "../../../session/resolve-data.ts";
 import { type Session, show } from "../../../session/session.ts";
+import {
+  describeProjectBackups,
+  describeReplaced,
+  fetchProjectBackups,
+  listReplaced,
+  type StateRow,
+} from "../restore/list-backups.ts";
 import { type BackupSourceFlags, readBackupSource } from "../volume-backup.ts";
 import { chooseSnapshotById, describeSnapshot } from "./choose-snapshot.ts";
-import { resolveVolume } from "./find-protected.ts";
+import { requireOneVolume, resolveProtectedData, resolveVolume } from "./find-protected.ts";
 import { formatGroup } from "./format-protection.ts";
+
+const columns = ["ID", "TIME", "AGE", "KIND", "WHERE"];
 
 /** `skein volume snapshot VOLUME` */
 export async function takeSnapshot(session: Session, text: string): Promise<void> {
@@ -31,7 +41,10 @@ export async function removeSnapshot(
   flags: YesFlag & { readonly rm: string },
 ): Promise<void> {
   const { client, signal } = session;
-  const { volume, view } = await resolveVolume(session, text);
+  const { named, volume, view } = await resolveProtectedData(session, text);
+  if (listReplaced(named).some(({ id }) => id === flags.rm))
+    return await removeReplacedData(session, named, flags);
+  requireOneVolume(named);
   const snapshots = await fetchSnapshots(session, volume);
   const snapshot = chooseSnapshotById({ volume, snapshots, nowMs: session.now() }, flags.rm);
   const subject = `${describeSnapshot(snapshot, session.now())} of ${view ? formatGroup(view) : volume}`;
@@ -43,6 +56,37 @@ export async function removeSnapshot(
   show(session, snapshot, () => `removed ${subject}\n`);
 }
 
+async function removeReplacedData(
+  session: Session,
+  named: NamedData,
+  flags: YesFlag & { readonly rm: string },
+): Promise<void> {
+  const { client, signal } = session;
+  const { rm: id } = flags;
+  const copies = listReplaced(named).filter((replaced) => replaced.id === id);
+  const volumes = [...new Set(copies.map(({ volume }) => volume))];
+  const subject = `the data of ${volumes.join(", ")} that restore ${id} has replaced`;
+  await confirmDestructive(session, flags, "permanently deletes", () => [subject]);
+  for (const volume of volumes)
+    await client.call("removeReplacedData", { params: { volume, id }, signal });
+  show(session, { id, volumes }, () => `removed ${subject}\n`);
+}
+
+async function listProjectBackups(session: Session, named: NamedData, flags: BackupSourceFlags) {
+  const backups = await fetchProjectBackups(session, named, await readBackupSource(session, flags));
+  const states = [...describeProjectBackups(backups), ...describeReplaced(named, session.now())];
+  show(session, { backups, replaced: listReplaced(named) }, () =>
+    formatTable(
+      columns,
+      states.map((state) => toRow(state, session.now())),
+    ),
+  );
+}
+
+function toRow({ id, atMs, kind, where }: StateRow, nowMs: number): string[] {
+  return [id, formatLocalTime(atMs, nowMs), formatAge(formatIsoTime(atMs), nowMs), kind, where];
+}
+
 /** `skein volume snapshots VOLUME` */
 export async function listSnapshots(
   session: Session,
@@ -50,7 +94,11 @@ export async function listSnapshots(
   flags: BackupSourceFlags,
 ): Promise<void> {
   const { client, signal } = session;
-  const { volume, view, hasOnlyBackups } = await resolveVolume(session, text);
+  const { named, isGroup, volume, view, hasOnlyBackups } = await resolveProtectedData(
+    session,
+    text,
+  );
+  if (isGroup) return await listProjectBackups(session, named, flags);
   const isOnlyBackups = !!(flags.from ?? flags.secret ?? flags.secretFile) || hasOnlyBackups;
   const snapshots = isOnlyBackups ? [] : await fetchSnapshots(session, volume);
   const body = await readBackupSource(session, flags);
@@ -78,12 +126,13 @@ export async function listSnapshots(
     const origin = differing.map((key) => `${key} ${each[key]}`);
     const remarks = [each.isEmpty && "empty", each.command?.dump && "with a dump"].filter(Boolean);
     const kind = ["backup", ...remarks, ...origin].join(", ");
-    rows.push([each.id, ...times(formatIsoTime(each.atMs)), kind, repository]);
+    rows.push(toRow({ ...each, kind, where: repository }, session.now()));
   }
+  rows.push(...describeReplaced(named, session.now()).map((state) => toRow(state, session.now())));
   const future = describeFutureDates(backups);
   if (future) session.note(`warning: ${future}\n`);
-  show(session, { snapshots, ...stored }, () =>
-    formatTable(["ID", "TIME", "AGE", "KIND", "WHERE"], rows),
+  show(session, { snapshots, ...stored, replaced: listReplaced(named) }, () =>
+    formatTable(columns, rows),
   );
 }
 

@@ -1,16 +1,22 @@
-// Words what the restore of a database will do, and what it has done.
+// Words what a restore will do, and what it has done.
 
+import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
 import { escapeControls } from "../../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../../lib/format-time.ts";
 import { withoutPin } from "../../../../model/spec/index.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import {
+  continueRestoreCommand,
+  restoreProjectCommand,
+} from "../../../../model/state/backups/restores.ts";
+import { findProjectOf, type NamedData } from "../../../session/resolve-data.ts";
 
-export function describeOrigin(
-  { repository, id, atMs, source, volume }: RestoredData,
-  nowMs: number,
-) {
+export function describeOrigin({ undoes }: Restore, data: RestoredData, nowMs: number): string {
+  const { repository, id, atMs, source, volume } = data;
+  const time = formatLocalTime(atMs, nowMs);
+  if (undoes !== undefined) return `the data that was replaced on ${time}`;
   const whose = source === volume ? "" : `${source}'s `;
-  return `${whose}${repository ? "backup" : "snapshot"} ${id} of ${formatLocalTime(atMs, nowMs)}`;
+  return `${whose}${repository ? "backup" : "snapshot"} ${id} of ${time}`;
 }
 
 /** The clients that the restore stops, and therefore starts again. */
@@ -20,37 +26,97 @@ export function listRestarted({ clients }: Restore): string[] {
 
 export function describePlan(restore: Restore, nowMs: number): string {
   const { data, databases, migrations } = restore;
-  const lines = data.map(
-    (each) => `${each.volume} on ${each.node} goes back to ${describeOrigin(each, nowMs)}.`,
-  );
-  for (const { dump } of data) {
-    if (dump === undefined) continue;
-    lines.push(
-      `Its files were read while in use, so the dump ${escapeControls(dump.file)} replaces the database.`,
-    );
-  }
+  const lines = data.flatMap((each) => describeChange(restore, each, nowMs));
   for (const { key, revision, staysStopped } of databases) {
     const change = revision && ` with revision ${revision.to} (${withoutPin(revision.image)})`;
     lines.push(`${key} ${staysStopped ? "starts" : "restarts"}${change ?? ""}.`);
   }
   const clients = listRestarted(restore);
-  if (clients.length > 0)
-    lines.push(`These are stopped until it is healthy: ${clients.join(", ")}.`);
+  const hasOneDatabase = databases.length > 0 && restore.scope === undefined;
+  const period = hasOneDatabase ? "until it is healthy" : "meanwhile";
+  if (clients.length > 0) lines.push(`These are stopped ${period}: ${clients.join(", ")}.`);
   if (migrations.length > 0)
     lines.push(`These migrations run again: ${migrations.map(({ key }) => key).join(", ")}.`);
-  if (data.some(({ source, volume }) => source !== volume))
+  if (restore.isServer && data.some(({ source, volume }) => source !== volume))
     lines.push("The database's accounts and passwords become those of the backup.");
-  const replaced = data.filter(({ hadData }) => hadData);
-  if (replaced.some(({ group }) => group === undefined))
-    lines.push("Once the restore has succeeded, the present data is permanently deleted.");
-  else if (replaced.length > 0) lines.push("The present data is kept as a snapshot.");
-  return `${lines.join("\n")}\n`;
+  return `${[...lines, ...describePresentData(restore)].join("\n")}\n`;
 }
 
-export function describeResult({ data }: Restore, nowMs: number): string {
-  const lines = data.map((each) => {
-    const how = each.dump ? ", and loaded its dump" : "";
-    return `restored ${each.volume} on ${each.node} from ${describeOrigin(each, nowMs)}${how}\n`;
+function describeChange(restore: Restore, data: RestoredData, nowMs: number): string[] {
+  const { volume, node, dump } = data;
+  if (data.isEmptied)
+    return [`${volume} is a cache or a queue without a backup, and starts empty.`];
+  const change = `${volume} on ${node} goes back to ${describeOrigin(restore, data, nowMs)}.`;
+  if (dump === undefined) return [change];
+  return [
+    change,
+    `Its files were read while in use, so the dump ${escapeControls(dump.file)} replaces the database.`,
+  ];
+}
+
+function describePresentData({ data, keepMs }: Restore): string[] {
+  const replaced = data.filter(({ hadData }) => hadData);
+  if (replaced.length === 0) return [];
+  if (replaced.every(({ group }) => group !== undefined))
+    return ["The present data is kept as a snapshot."];
+  if (keepMs === undefined)
+    return ["Once the restore has succeeded, the present data is permanently deleted."];
+  return [
+    `The present data is kept for ${keepMs / 86_400_000} days, or until its disk is nearly full.`,
+  ];
+}
+
+type Restored = {
+  readonly volume: string;
+  readonly as: string | undefined;
+  /** The volumes that the plan fills. */
+  readonly restored: readonly string[];
+};
+
+/** Names the data of a volume's project that its restore leaves as it is. */
+export function describeOtherData(
+  records: NamedData["records"],
+  { volume, as, restored }: Restored,
+) {
+  const source = findProjectOf(records, volume);
+  const target = as === undefined ? source : findProjectOf(records, as);
+  const others = target?.volumes.filter((name) => !restored.includes(name)) ?? [];
+  if (source === undefined || target === undefined || others.length === 0) return "";
+  const copy = target.name === source.name ? "" : ` --as ${target.name}`;
+  return `warning: ${others.join(", ")} will not go back with it. To restore the whole project: ${restoreProjectCommand(source.name)}${copy}\n`;
+}
+
+/** Follows "still". */
+export function describeStep(step: RestoreStep, { volume, service }: RestoredData): string {
+  const activities: Readonly<Record<RestoreStep, string>> = {
+    download: `downloading ${volume}`,
+    replace: `replacing ${volume}`,
+    prepare: `preparing the dump of ${volume}`,
+    probe: `waiting until ${service} accepts connections`,
+    load: `loading the dump of ${volume}`,
+    revert: `putting ${volume} back`,
+    discard: `cleaning up beside ${volume}`,
+  };
+  return activities[step];
+}
+
+export function describeResult(restore: Restore, nowMs: number): string {
+  const lines = restore.data.map((data) => {
+    if (data.isEmptied) return `emptied ${data.volume}\n`;
+    const how = data.dump ? ", and loaded its dump" : "";
+    return `restored ${data.volume} on ${data.node} from ${describeOrigin(restore, data, nowMs)}${how}\n`;
   });
   return lines.join("");
+}
+
+/** The id from which a further restore brings back what this one has replaced. */
+export function findUndoId({ id, data, keepMs }: Restore): string | undefined {
+  return keepMs !== undefined && data.some(({ hadData }) => hadData) ? id : undefined;
+}
+
+export function describeUndo(restore: Restore): string {
+  const id = findUndoId(restore);
+  if (id === undefined) return "";
+  const kept = { ...restore, data: restore.data.filter(({ hadData }) => hadData) };
+  return `to undo this: ${continueRestoreCommand(kept)} --snapshot ${id}\n`;
 }

@@ -1,4 +1,4 @@
-// Takes a database's restore through its phases. See docs/design/storage.md#restoring-a-database.
+// Takes a restore through its phases. See docs/design/storage.md#restoring-data.
 
 import { hasReason } from "../../../../api/contract/problem.ts";
 import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
@@ -6,6 +6,7 @@ import type { BackupSource } from "../../../../api/contract/storage/volume-backu
 import { waitForRollout } from "../../../../client/rollout/wait.ts";
 import { codeOf, messageOf, splitServiceKey } from "../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
+import { formatDuration } from "../../../../lib/units.ts";
 import type {
   Restore,
   RestoredData,
@@ -14,14 +15,15 @@ import type {
 import {
   describeUnfinishedRestore,
   hasBegun,
+  nameOfRestore,
   volumeOfRestore,
 } from "../../../../model/state/backups/restores.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import type { Session } from "../../../session/session.ts";
 import { waitUntilStopped } from "../../deploy/wait-until-gone.ts";
-import { fetchProtectedVolumes } from "../replication/find-protected.ts";
-import { followOperation } from "../replication/follow-operation.ts";
 import { withProgress } from "../volume-transfer.ts";
+import { describeStep } from "./format-plan.ts";
+import { awaitOperations, isSnapshot, listPools, restorePool } from "./restore-pools.ts";
 
 type Options = {
   readonly source: BackupSource;
@@ -32,6 +34,7 @@ type Options = {
 /** Errors that say nothing about the data, so that the same command can continue. */
 const unfinishedCodes = ["unreachable", "no_quorum", "timed_out", "not_placeable"] as const;
 const withdrawalTimeoutMs = 10_000;
+const progressIntervalMs = 15_000;
 
 /** The restore is then no longer this command's to continue or to undo. */
 function isSuperseded(error: unknown): boolean {
@@ -55,7 +58,7 @@ export class RestoreRun {
    * @throws CliError if it has failed and was undone, or if it is unfinished.
    */
   async finish(): Promise<Restore> {
-    const undone = `The restore of ${volumeOfRestore(this.#restore)} was undone, and the data is as it was before.`;
+    const undone = `The restore of ${nameOfRestore(this.#restore)} was undone, and the data is as it was before.`;
     if (this.#restore.isReverted) {
       await this.abort();
       throw new CliError("failed", `${undone} To restore it, repeat the command.`);
@@ -74,7 +77,9 @@ export class RestoreRun {
         throw new CliError("failed", [...lines].join("\n"), { cause });
       });
       if (isUntouched) throw error;
-      const remedy = "Choose another backup, or get this one's files with --as NAME.";
+      const remedy = this.#restore.undoes
+        ? "The replaced data is still kept."
+        : "Choose another backup, or get the files of a volume with --as NAME.";
       throw new CliError("failed", `${messageOf(error)}\n${undone} ${remedy}`, { cause: error });
     }
     await this.#end().catch((error: unknown) => {
@@ -87,7 +92,7 @@ export class RestoreRun {
   async abort(): Promise<void> {
     const { phase, isReverted } = this.#restore;
     if (phase === "ending" && !isReverted) {
-      const problem = `The restore of ${volumeOfRestore(this.#restore)} has succeeded, and can no longer be undone.`;
+      const problem = `The restore of ${nameOfRestore(this.#restore)} has succeeded, and can no longer be aborted.`;
       throw new CliError("conflict", `${problem} To start its clients, leave out --abort.`);
     }
     try {
@@ -117,7 +122,7 @@ export class RestoreRun {
     const hasDump = data.some(({ dump }) => dump);
     if (phase === "ending") return;
     if (phase === "downloading")
-      await this.#runStep("download", ({ repository, hadData }) => !!repository && !!hadData);
+      await this.#runStep("download", (each) => !isSnapshot(each) && !!each.hadData);
     // Half of a dump or of a migration may be in the data, whereas a recovery just goes on.
     if (phase !== "starting" || hasDump) await this.#replace();
     await this.#advance("starting");
@@ -132,12 +137,12 @@ export class RestoreRun {
 
   async #replace(): Promise<void> {
     await this.#stop("replacing");
-    for (const { volume, group, keptSnapshot, repository, id } of this.#listPools()) {
+    for (const { volume, group, keptSnapshot, repository, id } of listPools(this.#restore)) {
       if (group !== undefined && keptSnapshot === undefined) await this.#keepPool(volume, group);
-      if (repository === undefined) await this.#restorePool(volume, id);
+      if (repository === undefined) await restorePool(this.#session, volume, id);
     }
-    await this.#runStep("replace", ({ repository }) => repository !== undefined);
-    await this.#awaitOperations();
+    await this.#runStep("replace", (data) => !isSnapshot(data));
+    await awaitOperations(this.#session, this.#restore);
     await this.#runStep("prepare", ({ dump }) => dump !== undefined);
     await this.#setRevisions("to");
     // This adds the migrations that were still running when the services stopped.
@@ -147,8 +152,8 @@ export class RestoreRun {
 
   async #revert(): Promise<void> {
     await this.#stop("reverting");
-    for (const { volume, keptSnapshot } of this.#listPools())
-      if (keptSnapshot !== undefined) await this.#restorePool(volume, keptSnapshot);
+    for (const { volume, keptSnapshot } of listPools(this.#restore))
+      if (keptSnapshot !== undefined) await restorePool(this.#session, volume, keptSnapshot);
     await this.#runStep("revert");
     await this.#setRevisions("from");
   }
@@ -162,7 +167,9 @@ export class RestoreRun {
     };
     if (this.#restore.phase !== "downloading") await this.#advance("ending");
     await this.#runStep("discard").catch(warn);
-    for (const { volume, keptSnapshot: snapshot } of this.#listPools()) {
+    const { keepMs, isReverted } = this.#restore;
+    const staysKept = keepMs !== undefined && !isReverted;
+    for (const { volume, keptSnapshot: snapshot } of staysKept ? [] : listPools(this.#restore)) {
       if (snapshot === undefined) continue;
       await client.call("removeSnapshot", { params: { volume, snapshot }, signal }).catch(warn);
     }
@@ -173,21 +180,26 @@ export class RestoreRun {
     const { databases, clients } = await this.#advance(phase);
     if (phase === "reverting") this.#session.note("undoing the restore\n");
     const keys = [...clients, ...databases].map(({ key }) => key);
-    this.#session.note(`stopping ${keys.join(", ")}\n`);
+    if (keys.length > 0) this.#session.note(`stopping ${keys.join(", ")}\n`);
     const quiet = { ...this.#session, note: () => undefined };
     for (const { namespace, name } of keys.map(splitServiceKey))
       await waitUntilStopped(quiet, { namespace, service: name });
-    await this.#awaitOperations();
+    await awaitOperations(this.#session, this.#restore);
   }
 
   async #awaitDatabases(): Promise<void> {
-    await this.#awaitOperations();
+    await awaitOperations(this.#session, this.#restore);
     const keys = this.#restore.databases.map(({ key }) => splitServiceKey(key));
     for (const [namespace, own] of Map.groupBy(keys, (key) => key.namespace)) {
       const names = new Set(own.map(({ name }) => name));
       await waitForRollout(this.#session, names, { namespace, isUpdate: false, changes: [] });
     }
-    await this.#runStep("probe", ({ dump }) => dump === undefined);
+    const { databases } = this.#restore;
+    await this.#runStep(
+      "probe",
+      ({ service, dump, isEmptied }) =>
+        dump === undefined && !isEmptied && databases.some(({ key }) => key === service),
+    );
   }
 
   async #migrate(jobs: Restore["migrations"]): Promise<void> {
@@ -220,52 +232,32 @@ export class RestoreRun {
     }
   }
 
-  /** One volume of each pool. */
-  #listPools(): readonly RestoredData[] {
-    const pooled = this.#restore.data.filter(({ group }) => group !== undefined);
-    return [...new Map(pooled.map((data) => [data.group, data])).values()];
-  }
-
   async #keepPool(volume: string, group: string): Promise<void> {
     const { client, signal } = this.#session;
     const { id } = await client.call("takeSnapshot", { params: { volume }, signal });
     await this.#advance("replacing", { group, snapshot: id });
   }
 
-  /**
-   * Lost data returns to its pool by itself, and the operation of an interrupted command continues.
-   * Either keeps the database from starting, and the failure of neither concerns the restored data.
-   */
-  async #awaitOperations(): Promise<void> {
-    const session = this.#session;
-    for (const { name: volume, operation } of await fetchProtectedVolumes(session)) {
-      if (!operation || !this.#restore.data.some((data) => data.volume === volume)) continue;
-      const begun = { volume, kind: operation.kind, operation: operation.id };
-      await followOperation(session, begun).catch((error: unknown) => {
-        if (codeOf(error) !== "failed") throw error;
-        session.note(`warning: ${messageOf(error)}\n`);
-      });
-    }
-  }
-
-  async #restorePool(volume: string, snapshot: string): Promise<void> {
-    const session = this.#session;
-    const { client, signal } = session;
-    const request = { params: { volume }, body: { snapshot }, signal };
-    const { operation = 0 } = await client.call("restoreVolume", request);
-    await followOperation(session, { volume, kind: "restore", operation });
-  }
-
   async #runStep(step: RestoreStep, applies = (_data: RestoredData) => true): Promise<void> {
-    const { client, signal, note } = this.#session;
+    const { client, signal, note, now } = this.#session;
     const { attempt, data: all } = this.#restore;
     const params = { volume: volumeOfRestore(this.#restore) };
     for (const [position, data] of all.entries()) {
       if (!applies(data)) continue;
       const body = { ...this.#options.source, attempt, step, position };
       const stream = client.stream("runRestoreStep", { params, body, signal });
-      for await (const { warning } of withProgress(this.#session, stream))
+      const startMs = now();
+      let reports = 0;
+      // The node sends a step every few seconds.
+      for await (const { warning } of withProgress(this.#session, stream)) {
         if (warning) note(`warning: ${warning}\n`);
+        const elapsedMs = now() - startMs;
+        if (elapsedMs < (reports + 1) * progressIntervalMs) continue;
+        reports = Math.floor(elapsedMs / progressIntervalMs);
+        note(
+          `still ${describeStep(step, data)} after ${formatDuration(reports * progressIntervalMs)}\n`,
+        );
+      }
     }
   }
 

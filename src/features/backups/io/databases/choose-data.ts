@@ -1,4 +1,4 @@
-// Chooses the backup or snapshot of each volume of a database, and the node that gets it.
+// Chooses the backup or snapshot of a volume and of those that belong to it, and their nodes.
 
 import { ApiError } from "../../../../api/contract/index.ts";
 import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
@@ -15,28 +15,30 @@ import {
   storageOf,
 } from "../../../../model/state/index.ts";
 import { groupOfVolume } from "../../../../model/state/replication/groups.ts";
-import type { StorageMount } from "../../../../model/state/volumes/storage-mounts.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { isBackupOf, toBackupSubject } from "../../claim-backups.ts";
 import {
+  buildStore,
   findSourceVolume,
   findStore,
   type Member,
-  type Store,
 } from "../../restore-plan/members.ts";
+import { planUndo } from "../../restore-plan/undo.ts";
 import { chooseRestoreTarget } from "../../restore-target.ts";
-import { describeUnloadedDump, hasSiblings, needsDump, replicaOf } from "../../volume-snapshot.ts";
+import { hasSiblings, replicaOf } from "../../volume-snapshot.ts";
 import type { BackupContext } from "../backup-peers.ts";
-import { chooseSource, fetchBackups, inspectTarget, resolveAccess } from "../backup-requests.ts";
+import { chooseSource, fetchBackups, resolveAccess } from "../backup-requests.ts";
+import { chooseProjectData } from "./choose-project-data.ts";
+import {
+  type ChosenData,
+  describeBackup,
+  describePresentData,
+  keepsReplacedData,
+  warnOfLiveRead,
+} from "./describe-data.ts";
 import { planDump } from "./plan-dump.ts";
 
 type Request = RouteRequest<"beginRestore">;
-
-type Chosen = {
-  readonly store: Store;
-  readonly data: readonly RestoredData[];
-  readonly warnings: readonly string[];
-};
 
 /** The backup of a member's main volume. `all` also has those of its siblings. */
 type MemberBackup = {
@@ -47,16 +49,29 @@ type MemberBackup = {
   readonly all: readonly BackupView[];
 };
 
-/** Undefined if the request is for plain files, or for a volume that no service will use. */
-export async function chooseData(context: BackupContext, request: Request) {
-  if (request.body.snapshots) return chooseSnapshots(context.state.get(), request);
-  return await chooseBackups(context, request);
+/** Undefined if there is neither a database to start nor data to keep. */
+export async function chooseData(
+  context: BackupContext,
+  request: Request,
+): Promise<ChosenData | undefined> {
+  const { params, body } = request;
+  const state = context.state.get();
+  if (body.snapshots) return chooseSnapshots(state, request);
+  const named = { name: params.volume, isScope: body.scope !== undefined };
+  const undo = body.id === undefined ? undefined : planUndo(state, { ...named, id: body.id });
+  if (undo && (body.as ?? body.node ?? body.replica) !== undefined)
+    throw new ApiError(
+      "invalid",
+      "Replaced data can only return to its own place. Leave out --as, --node and --replica.",
+    );
+  if (undo) return undo;
+  return await (named.isScope ? chooseProjectData : chooseBackups)(context, request);
 }
 
 async function chooseBackups(
   context: BackupContext,
   request: Request,
-): Promise<Chosen | undefined> {
+): Promise<ChosenData | undefined> {
   const { params, body } = request;
   const { as: volume = params.volume } = body;
   const state = context.state.get();
@@ -73,8 +88,19 @@ async function chooseBackups(
   const undoes = restorePointsOf(location.database).find(({ id }) => id === backup.id)?.image;
   const isAlone = (body.node ?? body.replica) !== undefined && undoes === undefined;
   const store = findStore(state, { volume, location, backup, isAlone });
+  if (backup.isArchive) return undefined;
+  const warnings = warning === undefined ? [] : [warning];
   const isPlain = !store?.isServer && backup.database === undefined && body.as === undefined;
-  if (store === undefined || isPlain || backup.isArchive) return undefined;
+  if (store === undefined || isPlain) {
+    const present = await describePresentData(context, volume, node, request);
+    const isUnused = body.as !== undefined && store === undefined;
+    if (!present.hadData || isUnused || !keepsReplacedData(state)) return undefined;
+    const [service] = location.users;
+    const origin = describeBackup(backup, repository);
+    const data = [{ ...present, ...origin, slot: location.slot, ...(service && { service }) }];
+    warnings.push(...warnOfLiveRead(backup, volume, false));
+    return { store: buildStore(state, { data }, []), data, warnings };
+  }
   const [member, ...peers] = store.members;
   const named = { member, node, repository, backup, all };
   const sourceNamespace = body.as === undefined ? undefined : findOwner(state, backup);
@@ -82,14 +108,13 @@ async function chooseBackups(
   for (const peer of peers)
     members.push(await chooseForPeer(context, request, { peer, named, sourceNamespace, undoes }));
   const data: RestoredData[] = [];
-  const warnings = warning === undefined ? [] : [warning];
   for (const chosen of members) {
     const planned = await planMember(context, request, { ...chosen, sourceNamespace });
     data.push(...planned.data);
     warnings.push(...planned.warnings);
+    if (!planned.data.some(({ dump }) => dump))
+      warnings.push(...warnOfLiveRead(chosen.backup, chosen.member.main.name, store.isServer));
   }
-  if (!store.isServer && backup.siblings.length > 0)
-    warnings.push(`${backup.siblings.join(", ")} will not go back with it`);
   return { store, data, warnings };
 }
 
@@ -174,31 +199,22 @@ async function planMember(
   const siblings = [...pairs.values()];
   const data: RestoredData[] = [];
   for (const [mount, own] of pairs) {
-    const { presentData } = await inspectTarget(context, mount.name, node, { signal });
-    const lineage = findLocation(state, mount, node.id)?.backup?.lineage;
-    const group = presentData === "kept" && groupOfVolume(state, mount.name)?.id;
+    const { name, service, slot } = mount;
+    const present = await describePresentData(context, name, node, { signal });
     const dump = planDump(state, mount, own, siblings);
     data.push({
-      ...describeMount(mount, node.name),
-      source: own.volume,
-      repository,
-      id: own.id,
-      atMs: own.atMs,
-      ...(presentData && { hadData: true }),
-      ...(lineage && { lineage }),
-      ...(group && { group }),
+      ...present,
+      ...describeBackup(own, repository),
+      service,
+      slot,
       ...(dump && { dump }),
     });
   }
-  if (data.some(({ dump }) => dump)) return { data, warnings };
-  if (needsDump(backup)) warnings.push(describeUnloadedDump(backup, member.main.name));
-  else if (backup.method === "live")
-    warnings.push(`backup ${backup.id} was read while in use, so check the database`);
   return { data, warnings };
 }
 
 /** All volumes of a pool go back together, so one entry stands for them. */
-function chooseSnapshots(state: ClusterState, { params, body }: Request): Chosen | undefined {
+function chooseSnapshots(state: ClusterState, { params, body }: Request): ChosenData | undefined {
   const { volume } = params;
   const [location] = locationsOfData(state, volume);
   const isAlone = body.node !== undefined;
@@ -213,7 +229,10 @@ function chooseSnapshots(state: ClusterState, { params, body }: Request): Chosen
         `${main.service} belongs to the same store, but ${main.name} has no snapshot. Restore a backup, or copy the snapshot with --as NAME.`,
       );
     return {
-      ...describeMount(main, nodeName(state, group.primary)),
+      volume: main.name,
+      node: nodeName(state, group.primary),
+      service: main.service,
+      slot: main.slot,
       source: main.name,
       id: snapshot?.id ?? "",
       atMs: snapshot?.atMs ?? body.snapshots?.[0]?.atMs ?? 0,
@@ -229,8 +248,4 @@ function chooseSnapshots(state: ClusterState, { params, body }: Request): Chosen
     data,
     warnings: others.length > 0 ? [`${others.join(", ")} will go back with it`] : [],
   };
-}
-
-function describeMount({ name, service, slot }: StorageMount, node: string) {
-  return { volume: name, node, service, slot };
 }

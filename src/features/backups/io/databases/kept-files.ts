@@ -1,32 +1,106 @@
-// Keeps the files that a restore replaces, until it has succeeded. They are hard links, which take
-// no space: their services are stopped, and a restore deletes files instead of writing to them.
+// Keeps the files that a restore replaces, and puts them back. They are hard links, which cost no
+// copy: their services are stopped, and a restore deletes files instead of writing to them.
+//
+// No service may start while a kept file is also in its volume, since a write would change both.
 
-import { existsSync, statSync } from "node:fs";
-import { rename } from "node:fs/promises";
+import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
+import { rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Abortable } from "../../../../lib/index.ts";
+import { writeFileInPlaceSync } from "../../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
 import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
+import { recordNameOf, storageOf } from "../../../../model/state/index.ts";
+import { BackupError } from "../../errors.ts";
 import type { BackupDeps } from "../backup-deps.ts";
 import { partialSuffix, removeTree } from "../download.ts";
+import { canLink, requireRoomForCopy } from "../restore-room.ts";
 import {
   besideRoot,
   emptyDirectory,
   findScratchPath,
   listRoots,
+  type Root,
   type Subject,
 } from "./restore-files.ts";
 
-/** Does nothing once the files are kept, because the volume may have the restored ones by then. */
+/** Beside the kept files of a synced folder, the base of their next merge. */
+const syncSuffix = ".sync";
+
+/** Where the restore with this id keeps the files of a root. */
+export function keptPathOf({ path }: Root, id: string): string {
+  return besideRoot(path, { id }, "replaced");
+}
+
 export async function keepFiles(deps: BackupDeps, { restore, data }: Subject, options: Abortable) {
   if (!data.hadData || data.group !== undefined) return;
-  for (const { path } of await listRoots(deps, data, options)) {
-    const kept = besideRoot(path, restore, "replaced");
-    if (existsSync(kept) || !existsSync(path)) continue;
-    await removeTree(kept + partialSuffix, options);
-    await linkTree(path, kept + partialSuffix, options);
-    await rename(kept + partialSuffix, kept);
-    await runProgram(["sync", "-f", kept], options);
+  for (const root of await listRoots(deps, data, options))
+    await keep(deps, root, restore.id, options);
+}
+
+/** Does nothing once the files are kept, because the volume may have the restored ones by then. */
+async function keep(deps: BackupDeps, root: Root, id: string, options: Abortable): Promise<void> {
+  const { path, volume } = root;
+  const kept = keptPathOf(root, id);
+  if (existsSync(kept) || !existsSync(path)) return;
+  await removeTree(kept + partialSuffix, options);
+  await linkTree(deps, { from: path, to: kept + partialSuffix }, options);
+  const isSynced = volume !== undefined && isSyncedVolume(deps, volume);
+  const syncState = isSynced && (await deps.syncStates?.exportState(volume, options));
+  if (syncState) writeFileInPlaceSync(kept + syncSuffix, syncState);
+  await rename(kept + partialSuffix, kept);
+  await runProgram(["sync", "-f", kept], options);
+}
+
+function isSyncedVolume({ state }: BackupDeps, volume: string): boolean {
+  return storageOf(state.get()).get(recordNameOf(state.get(), volume))?.kind === "synced";
+}
+
+/** The directory itself stays, because its inode identifies the data. */
+async function putBack(deps: BackupDeps, root: Root, id: string, options: Abortable) {
+  const { path, volume } = root;
+  const kept = keptPathOf(root, id);
+  if (volume !== undefined) await deps.local.markIncomplete(volume);
+  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
+  await (isDirectory ? emptyDirectory(path, options) : removeTree(path, options));
+  await linkTree(deps, { from: kept, to: path }, options);
+  if (volume === undefined) return;
+  if (existsSync(kept + syncSuffix))
+    await deps.syncStates?.importState(volume, readFileSync(kept + syncSuffix, "utf8"), options);
+  await deps.local.markComplete(volume);
+}
+
+/** @throws BackupError unless an undo finds the files of the earlier restore, or has moved them already. */
+export async function requireReplacedFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
+  const { restore, data } = subject;
+  const { id, undoes = id } = restore;
+  const roots = await listRoots(deps, data, options);
+  if (roots.some((root) => [undoes, id].some((keeper) => existsSync(keptPathOf(root, keeper)))))
+    return roots;
+  throw new BackupError(
+    "not_found",
+    `${data.node} no longer has the replaced data of ${data.volume}. Restore a backup instead.`,
+  );
+}
+
+/** Exchanges the present files for those that an earlier restore has kept. */
+export async function swapFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
+  const { id, undoes = id } = subject.restore;
+  for (const root of await requireReplacedFiles(deps, subject, options)) {
+    if (!existsSync(keptPathOf(root, undoes))) continue;
+    await keep(deps, root, id, options);
+    await putBack(deps, root, undoes, options);
+    await discardKept([keptPathOf(root, undoes)], options);
+  }
+}
+
+export async function emptyFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
+  await keepFiles(deps, subject, options);
+  for (const { path, volume } of await listRoots(deps, subject.data, options)) {
+    if (volume !== undefined) await deps.local.markIncomplete(volume);
+    await emptyDirectory(path, options);
+    await runProgram(["sync", "-f", path], options);
+    if (volume !== undefined) await deps.local.markComplete(volume);
   }
 }
 
@@ -35,15 +109,11 @@ export async function revertFiles(deps: BackupDeps, subject: Subject, options: A
   const { restore, data } = subject;
   if (data.group !== undefined) return;
   if (!data.hadData) return await invalidate(deps, subject, options);
-  const local = await deps.local.forFilling(data.volume, options);
-  for (const { path, volume } of await listRoots(deps, data, options)) {
-    const kept = besideRoot(path, restore, "replaced");
-    if (!existsSync(kept)) continue;
-    // The directory itself stays, because its inode identifies the data.
-    const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
-    await (isDirectory ? emptyDirectory(path, options) : removeTree(path, options));
-    await linkTree(kept, path, options);
-    if (volume !== undefined) await local.markComplete(volume);
+  for (const root of await listRoots(deps, data, options)) {
+    if (!existsSync(keptPathOf(root, restore.id))) continue;
+    // The volume has the only copy of what an undo has brought back.
+    if (restore.undoes !== undefined) await keep(deps, root, restore.undoes, options);
+    await putBack(deps, root, restore.id, options);
   }
 }
 
@@ -61,25 +131,43 @@ async function invalidate(deps: BackupDeps, { data }: Subject, options: Abortabl
 
 export async function discardFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
   const { restore, data } = subject;
-  const roots = data.group === undefined ? await listRoots(deps, data, options) : [];
-  for (const { path } of roots) await discard(besideRoot(path, restore, "replaced"), options);
+  const staysKept = restore.keepMs !== undefined && !restore.isReverted;
+  const roots = data.group === undefined && !staysKept ? await listRoots(deps, data, options) : [];
+  await discardKept(
+    roots.map((root) => keptPathOf(root, restore.id)),
+    options,
+  );
   await discardScratch(deps, subject, options);
 }
 
-export async function discardScratch(deps: BackupDeps, subject: Subject, options: Abortable) {
-  for (const purpose of ["download", "dump"] as const)
-    await discard(await findScratchPath(deps, subject, purpose, options), options);
+/** The files are out of reach before the first `await`, so that nothing brings back a part of them. */
+export async function discardKept(paths: readonly string[], options: Abortable): Promise<void> {
+  for (const path of paths.filter(existsSync)) renameSync(path, `${path}.deleted`);
+  for (const path of paths) {
+    await rm(path + syncSuffix, { force: true });
+    await removeTree(`${path}.deleted`, options);
+    await removeTree(path + partialSuffix, options);
+  }
 }
 
-async function discard(path: string, options: Abortable): Promise<void> {
-  await removeTree(path, options);
-  await removeTree(path + partialSuffix, options);
+export async function discardScratch(deps: BackupDeps, subject: Subject, options: Abortable) {
+  for (const purpose of ["download", "dump"] as const) {
+    const path = await findScratchPath(deps, subject, purpose, options);
+    await removeTree(path, options);
+    await removeTree(path + partialSuffix, options);
+  }
 }
 
 /** Copies the files if one of the two is a mount point. */
-async function linkTree(from: string, to: string, { signal }: Abortable): Promise<void> {
+async function linkTree(
+  deps: BackupDeps,
+  { from, to }: { readonly from: string; readonly to: string },
+  { signal }: Abortable,
+): Promise<void> {
   const target = existsSync(to) ? to : dirname(to);
-  const method = statSync(from).dev === statSync(target).dev ? "--link" : "--reflink=auto";
+  const isLinked = await canLink(statSync(from).isDirectory() ? from : dirname(from), target);
+  if (target !== to && !isLinked) await requireRoomForCopy(deps, { from, to: target }, { signal });
+  const method = isLinked ? "--link" : "--reflink=auto";
   await runProgram(["cp", "--archive", "--no-target-directory", method, from, to], { signal });
   await runProgram(["sync", "-f", to], { signal });
 }

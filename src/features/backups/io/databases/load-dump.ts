@@ -186,7 +186,8 @@ export async function loadDump(deps: BackupDeps, subject: Subject, { signal, rep
 }
 
 function findTask({ state, observations, self }: BackupDeps, { data }: Subject) {
-  const task = tasksOf(state.get(), data.service).findLast(
+  const tasks = data.service === undefined ? [] : tasksOf(state.get(), data.service);
+  const task = tasks.findLast(
     ({ nodeId, slot, desired }) =>
       nodeId === self && desired === "running" && [perNodeSlot, slot].includes(data.slot),
   );
@@ -203,7 +204,8 @@ async function findContainer(deps: BackupDeps, subject: Subject, options: Aborta
       "conflict",
       `${service} does not start on the restored data: ${status.message}. See: skein logs ${service}`,
     );
-  const name = dump?.container ?? state.services.get(service)?.spec.template.pod?.main;
+  const name =
+    dump?.container ?? (task && state.services.get(task.service))?.spec.template.pod?.main;
   return (await deps.runtime.list(options)).find(
     (container) =>
       container.taskId === task?.id &&

@@ -1,15 +1,17 @@
-// Plans the restore of a database: its volumes and their backups, its clients and its migrations.
+// Plans a restore: its volumes and their backups, its clients and its migrations.
 
 import { randomBytes } from "node:crypto";
 import { ApiError } from "../../../../api/contract/index.ts";
 import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
 import type { RouteRequest } from "../../../../api/server/handler.ts";
+import { replacedDataKeptMs } from "../../../../model/state/backups/replaced-data.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { findReadBlocker } from "../../../volumes/io/volume-locks.ts";
 import { planServices } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseData } from "./choose-data.ts";
+import { keepsReplacedData } from "./describe-data.ts";
 
 export type BeginRequest = RouteRequest<"beginRestore">;
 
@@ -17,13 +19,20 @@ export const noRestore: RestorePlan = { restore: null, isContinued: false, warni
 
 export async function planRestore(context: BackupContext, request: BeginRequest) {
   const { body, within } = request;
+  const keeps = keepsReplacedData(context.state.get());
+  if (body.scope !== undefined && !keeps)
+    throw new ApiError(
+      "conflict",
+      `Restoring a whole ${body.scope} requires Skein 0.7 on every node. Finish the upgrade, or restore each volume.`,
+    );
   const chosen = await chooseData(context, request);
   if (chosen === undefined) return noRestore;
-  const { store, data } = chosen;
+  const { store, data, scope, replaced } = chosen;
   requireUnblocked(context, data, { stops: true });
   const isCopy = body.as !== undefined;
   const state = context.state.get();
-  const { warnings, ...services } = planServices(state, store, { data, within, isCopy });
+  const { warnings, ...services } = planServices(state, store, { data, within, isCopy, replaced });
+  const undoes = replaced?.[0]?.id;
   const restore: Restore = {
     id: randomBytes(6).toString("hex"),
     // Higher than that of any earlier record, whose command may still be running.
@@ -32,10 +41,19 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
     phase: "downloading",
     ...(body.replace && { mayReplace: true }),
     ...(store.isServer && { isServer: true }),
+    ...(scope && { scope }),
+    ...(undoes && { undoes }),
+    // The return to a snapshot leaves a diverged one.
+    ...(keeps && !body.snapshots && { keepMs: replacedDataKeptMs }),
     data,
     ...services,
   };
   return { restore, isContinued: false, warnings: [...chosen.warnings, ...warnings] };
+}
+
+/** A lost cache has no files to replace, and maybe no node. */
+export function isAbandoned({ isEmptied, hadData }: RestoredData): boolean {
+  return isEmptied === true && !hadData;
 }
 
 export function requireUnblocked(
@@ -43,7 +61,7 @@ export function requireUnblocked(
   data: readonly RestoredData[],
   { stops }: { readonly stops: boolean },
 ): void {
-  for (const { volume, node } of data) {
+  for (const { volume, node } of data.filter((restored) => !isAbandoned(restored))) {
     const blocker = findReadBlocker(context, { volume, node: findNode(context, node).id, stops });
     if (blocker) throw new ApiError("conflict", `Cannot restore ${volume} now. ${blocker}`);
   }

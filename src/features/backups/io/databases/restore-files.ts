@@ -1,4 +1,4 @@
-// Where a database's restore finds the files of a volume on this node, and where it puts its own.
+// Where a restore finds the files of a volume on this node, and where it puts its own.
 
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -15,7 +15,7 @@ import { stagingPath } from "../snapshot-layout.ts";
 export type Subject = { readonly restore: Restore; readonly data: RestoredData };
 
 /** `volume` is the engine's name, and `target` is where an anonymous volume is mounted. */
-type Root = {
+export type Root = {
   readonly path: string;
   readonly volume?: string;
   readonly target?: string | undefined;
@@ -45,7 +45,7 @@ export async function listRoots(
 }
 
 /** A name on the same file system, which no task mounts. The engine deletes it with its volume. */
-export function besideRoot(path: string, { id }: Restore, purpose: string): string {
+export function besideRoot(path: string, { id }: Pick<Restore, "id">, purpose: string): string {
   return join(dirname(path), `.skein-${purpose}-${id}-${basename(path)}`);
 }
 

@@ -1,13 +1,20 @@
-// API handlers for the restore of a database.
+// API handlers for restores, and for the data that they have replaced.
 
+import { ApiError } from "../../../../api/contract/index.ts";
+import { rejectionError } from "../../../../api/contract/problem.ts";
 import { auditEntry } from "../../../../api/server/audit.ts";
 import type { Handlers } from "../../../../api/server/handler.ts";
 import { checkRestoreAccess } from "../../../../api/server/rbac/admission.ts";
 import { unfiltered } from "../../../../api/server/rbac/checks.ts";
 import type { TokenScope } from "../../../../api/server/rbac/scope.ts";
-import { findRestoreRecord } from "../../../../model/state/backups/restores.ts";
+import { listReplacedData } from "../../../../model/state/backups/replaced-data.ts";
+import { findNamedRestore, findRestoreRecord } from "../../../../model/state/backups/restores.ts";
 import type { BackupContext } from "../backup-peers.ts";
-import { authorizeBackupAccess, filterStep } from "../volume-backup-handlers.ts";
+import {
+  authorizeBackupAccess,
+  checkRepositoryChoice,
+  filterStep,
+} from "../volume-backup-handlers.ts";
 
 const load = () => import("./restore-requests.ts");
 
@@ -16,7 +23,8 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
     permission: {
       role: "deploy",
       authorize: (request, scope) => {
-        authorize(request, scope);
+        if (request.body.scope === undefined) authorize(request, scope);
+        else authorizeScope(request, scope);
         for (const { volume } of request.body.snapshots ?? [])
           authorize({ params: { volume }, body: {} }, scope);
       },
@@ -31,9 +39,10 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
       auditEntry(
         "restore",
         { kind: "volume", name: body.as ?? params.volume },
-        ...restore.data.map(
-          ({ repository, id, source, node }) =>
-            `from ${repository ? "backup" : "snapshot"} ${id} of ${source} on ${node}`,
+        ...restore.data.map(({ repository, id, source, node, isEmptied }) =>
+          isEmptied
+            ? `empty ${source} on ${node}`
+            : `from ${repository ? "backup" : "snapshot"} ${id} of ${source} on ${node}`,
         ),
         isContinued ? "continue" : restore.data.some(({ hadData }) => hadData) && "replace",
       ),
@@ -59,7 +68,45 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
       yield* (await load()).runRestoreStep(context, request);
     },
   },
+  removeReplacedData: {
+    permission: {
+      role: "deploy",
+      authorize: ({ params }, scope) => authorizeBackupAccess({ params, body: {} }, scope),
+      filter: unfiltered,
+    },
+    audit: ({ params }) =>
+      auditEntry("snapshot", { kind: "volume", name: params.volume }, `remove ${params.id}`),
+    handle: async (request, { state, submit, catchUp }) => {
+      const { volume, id } = request.params;
+      await catchUp(request);
+      const copies = listReplacedData(state.get()).filter(
+        (replaced) => replaced.id === id && replaced.volume === volume,
+      );
+      if (copies.length === 0)
+        throw new ApiError(
+          "not_found",
+          `${volume} has no replaced data ${id}. See: skein volume snapshots ${volume}`,
+        );
+      for (const { node } of copies) {
+        const outcome = await submit({ kind: "drop_replaced_data", id, volume, node }, request);
+        if (outcome.kind === "rejected") throw rejectionError(outcome);
+      }
+      return {};
+    },
+  },
 };
+
+/** The volumes are checked when they are known: in the plan, and when it is recorded. */
+function authorizeScope(
+  { params, body }: Parameters<typeof authorizeBackupAccess>[0],
+  scope: TokenScope,
+): void {
+  for (const name of [params.volume, body.as ?? params.volume])
+    scope.requireNamespace(name.split("/")[0] ?? name);
+  checkRepositoryChoice(body);
+  const restore = findNamedRestore(scope.facts.state, body.as ?? params.volume, true);
+  if (restore !== undefined) checkRestoreAccess(scope, restore);
+}
 
 /** A token may work on an unfinished restore only if it could have begun it. */
 function authorize(request: Parameters<typeof authorizeBackupAccess>[0], scope: TokenScope): void {

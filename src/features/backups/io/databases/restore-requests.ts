@@ -1,4 +1,4 @@
-// Carries out the API's requests that begin a database's restore, advance it and run its steps.
+// Carries out the API's requests that begin a restore, advance it and run its steps.
 
 import { ApiError } from "../../../../api/contract/index.ts";
 import { rejectionError } from "../../../../api/contract/problem.ts";
@@ -6,20 +6,30 @@ import type { RestorePlan } from "../../../../api/contract/storage/database-rest
 import type { BackupStep } from "../../../../api/contract/storage/volume-backups.ts";
 import type { CallerContext, RouteRequest } from "../../../../api/server/handler.ts";
 import { whenCell } from "../../../../lib/index.ts";
-import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
+import type {
+  Restore,
+  RestoreCommand,
+  RestoredData,
+} from "../../../../model/state/backups/restore-record.ts";
 import {
   continueRestoreCommand,
   describeUnfinishedRestore,
+  findNamedRestore,
   findRestoreRecord,
   hasBegun,
 } from "../../../../model/state/backups/restores.ts";
 import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
-import type { ClusterState } from "../../../../model/state/index.ts";
+import {
+  type ClusterState,
+  locationNodeName,
+  recordNameOf,
+} from "../../../../model/state/index.ts";
 import { replanServices, requireCurrentPlan } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { fetchBackups, resolveAccess } from "../backup-requests.ts";
 import { chooseData } from "./choose-data.ts";
-import { noRestore, planRestore, requireUnblocked } from "./plan-restore.ts";
+import { isAbandoned, noRestore, planRestore, requireUnblocked } from "./plan-restore.ts";
 
 type BeginRequest = RouteRequest<"beginRestore">;
 type StepRequest = RouteRequest<"runRestoreStep">;
@@ -32,7 +42,8 @@ export async function beginRestore(
 ): Promise<RestorePlan> {
   const { params, body, signal } = request;
   await context.catchUp({ signal });
-  const earlier = findRestoreRecord(context.state.get(), body.as ?? params.volume);
+  const name = body.as ?? params.volume;
+  const earlier = findNamedRestore(context.state.get(), name, body.scope !== undefined);
   if (earlier && hasBegun(earlier)) {
     if (!(await isRepetition(context, request, earlier)))
       throw new ApiError("conflict", describeUnfinishedRestore(earlier));
@@ -45,6 +56,12 @@ export async function beginRestore(
   }
   const plan = await planRestore(context, request);
   if (plan.restore === null || body.dryRun) return plan;
+  const ids = plan.restore.data.map(({ id }) => id);
+  if (body.confirmedIds && body.confirmedIds.join() !== ids.join())
+    throw new ApiError(
+      "conflict",
+      `The data or the backups of ${name} have changed since the plan. Nothing was restored. Repeat the command.`,
+    );
   const lost = plan.restore.data.find(({ hadData, group }) => hadData && group === undefined);
   if (lost !== undefined && !(body.replace || body.replaceRecorded))
     throw new ApiError(
@@ -61,8 +78,10 @@ export async function beginRestore(
 }
 
 async function takeOver(context: BackupContext, request: BeginRequest, earlier: Restore) {
-  const restore = { ...earlier, attempt: earlier.attempt + 1, author: request.author };
-  if (!request.body.dryRun) await record(context, { restore }, request);
+  const proposed = { ...earlier, attempt: earlier.attempt + 1, author: request.author };
+  const restore = request.body.dryRun
+    ? proposed
+    : await record(context, { restore: proposed, isTakeover: true }, request);
   return { restore, isContinued: true, warnings: [] };
 }
 
@@ -70,6 +89,7 @@ async function takeOver(context: BackupContext, request: BeginRequest, earlier: 
 async function isRepetition(context: BackupContext, request: BeginRequest, restore: Restore) {
   const { params, body } = request;
   const { as: volume = params.volume, id, atMs } = body;
+  if (id !== undefined && id === restore.undoes) return true;
   if (id === undefined && !body.onlyContinue) {
     const chosen = await chooseData(context, request);
     if (chosen === undefined) return false;
@@ -78,9 +98,12 @@ async function isRepetition(context: BackupContext, request: BeginRequest, resto
       restore.data.some((data) => data.volume === wanted.volume && data.id === wanted.id),
     );
   }
+  const isNamed = (data: RestoredData) =>
+    body.scope === undefined
+      ? data.volume === volume && (body.as === undefined || data.source === params.volume)
+      : body.as === undefined || data.source !== data.volume;
   const isMeant = (data: RestoredData) =>
-    data.volume === volume &&
-    (body.as === undefined || data.source === params.volume) &&
+    isNamed(data) &&
     (id === undefined || (data.repository ? id.startsWith(data.id) : id === data.id)) &&
     // A time on the command line counts in whole seconds.
     (atMs === undefined || data.atMs < atMs + 1_000);
@@ -112,13 +135,10 @@ export async function advanceRestore(
       kept && data.group === kept.group ? { ...data, keptSnapshot: kept.snapshot } : data,
     ),
   };
-  await record(context, { restore, ...(phase === undefined && { hasEnded: true }) }, request);
-  // `apply` decides which services stay stopped.
-  return (
-    context.state
-      .get()
-      .restores?.find(({ id, attempt }) => id === restore.id && attempt === restore.attempt) ??
-    restore
+  return await record(
+    context,
+    { restore, ...(phase === undefined && { hasEnded: true }) },
+    request,
   );
 }
 
@@ -133,6 +153,10 @@ export async function* runRestoreStep(
   if (data === undefined)
     throw new ApiError("invalid", `The restore has no volume at position ${position}.`);
   const { volume } = data;
+  if (isAbandoned(data)) {
+    if (step === "replace") await abandonLostData(context, data, request);
+    return yield { step: "done", volume, node: data.node };
+  }
   const node = findNodeOf(context.state.get(), data);
   if (node === undefined) {
     // The node was removed, and the files have gone with it.
@@ -140,7 +164,7 @@ export async function* runRestoreStep(
       return yield { step: "done", volume, node: data.node };
     throw new ApiError("conflict", `${data.node} was removed during the restore of ${volume}.`);
   }
-  const needsBackup = step === "download" || step === "replace";
+  const needsBackup = data.repository !== undefined && (step === "download" || step === "replace");
   const source = needsBackup ? await findSource(context, request, { restore, data }) : undefined;
   const { id, attempt } = restore;
   yield* context.backups.runStep(
@@ -148,6 +172,20 @@ export async function* runRestoreStep(
     { id, attempt, position, step, source, author },
     { signal },
   );
+}
+
+async function abandonLostData(
+  { state, submit }: BackupContext,
+  { volume, node }: RestoredData,
+  { author, signal }: CallerContext,
+): Promise<void> {
+  const nodes = locationsOfData(state.get(), volume)
+    .filter((location) => location.lost && locationNodeName(state.get(), location) === node)
+    .map(({ nodeId }) => nodeId);
+  if (nodes.length === 0) return;
+  const name = recordNameOf(state.get(), volume);
+  const outcome = await submit({ kind: "reset_storage", name, nodes }, { author, signal });
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
 }
 
 /** The restore of a snapshot makes the node that has it the primary. */
@@ -194,16 +232,24 @@ async function findOwnRestore(
   });
 }
 
+/** Returns the record as `apply` has left it, which decides, for example, what stays stopped. */
 async function record(
   { submit, state, clock }: BackupContext,
-  change: { readonly restore: Restore; readonly hasEnded?: true },
+  change: Pick<RestoreCommand, "restore" | "hasEnded" | "isTakeover">,
   { author, signal }: CallerContext,
-): Promise<void> {
-  const { author: _author, isServer: _isServer, ...of06 } = change.restore;
-  const restore =
-    clusterVersionOf(state.get()) >= authorAndServerMinVersion ? change.restore : of06;
-  const command = { kind: "record_restore", ...change, restore, nowMs: clock.now() } as const;
-  const outcome = await submit(command, { author, signal });
+): Promise<Restore> {
+  const { restore, hasEnded } = change;
+  const { author: _author, isServer: _isServer, ...of06 } = restore;
+  const known =
+    clusterVersionOf(state.get()) >= authorAndServerMinVersion
+      ? change
+      : { restore: of06, ...(hasEnded && { hasEnded }) };
+  const outcome = await submit(
+    { kind: "record_restore", ...known, nowMs: clock.now() },
+    { author, signal },
+  );
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   await whenCell(state, ({ index }) => index >= outcome.index, { signal });
+  const isOwn = ({ id, attempt }: Restore) => id === restore.id && attempt === restore.attempt;
+  return state.get().restores?.find(isOwn) ?? restore;
 }

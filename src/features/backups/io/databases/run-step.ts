@@ -1,20 +1,31 @@
-// Runs one step of a database's restore on the node that has the volume.
+// Runs one step of a restore on the node that has the volume.
 
 import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
 import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
-import { abortOnDispose, assert, whenCell } from "../../../../lib/index.ts";
+import { type Abortable, abortOnDispose, assert, whenCell } from "../../../../lib/index.ts";
 import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
-import type { RestorePhase } from "../../../../model/state/backups/restore-record.ts";
+import { isSameReplacedData } from "../../../../model/state/backups/replaced-data.ts";
+import type { RestoredData, RestorePhase } from "../../../../model/state/backups/restore-record.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
+import { nodesSharing } from "../../../volumes/io/volume-locks.ts";
 import { BackupError } from "../../errors.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
 import { downloadAhead } from "../download.ts";
 import type { RepositoryAccess } from "../open-repository.ts";
 import { ensureStatus } from "../record-status.ts";
 import { restoreVolume } from "../restore-volume.ts";
-import { discardFiles, keepFiles, revertFiles } from "./kept-files.ts";
+import {
+  discardFiles,
+  discardKept,
+  emptyFiles,
+  keepFiles,
+  keptPathOf,
+  requireReplacedFiles,
+  revertFiles,
+  swapFiles,
+} from "./kept-files.ts";
 import { awaitConnections, loadDump, prepareDump } from "./load-dump.ts";
-import { findScratchPath, type Subject } from "./restore-files.ts";
+import { findScratchPath, listRoots, type Subject } from "./restore-files.ts";
 
 export type StepRequest = {
   readonly id: string;
@@ -64,29 +75,83 @@ type Step = (deps: BackupDeps, subject: Subject & StepRequest, options: Reportin
 
 const steps: Readonly<Record<RestoreStep, Step>> = {
   download: async (deps, subject, options) => {
-    const { volume } = subject.data;
-    options.report({ step: "downloading", volume });
-    await downloadAhead(deps, await toRestoreRequest(deps, subject, options), options);
+    const { volume, repository } = subject.data;
+    if (repository !== undefined) {
+      options.report({ step: "downloading", volume });
+      await downloadAhead(deps, await toRestoreRequest(deps, subject, options), options);
+    } else if (subject.restore.undoes !== undefined)
+      await requireReplacedFiles(deps, subject, options);
     // A backup that stops the tasks may have begun meanwhile.
     const isFree = ({ volumeLocks = [] }: ClusterState) =>
       !volumeLocks.some(({ volumes }) => volumes.includes(volume));
     await whenCell(deps.state, isFree, options);
   },
-  replace: async (deps, subject, options) => {
-    await keepFiles(deps, subject, options);
-    await restoreVolume(deps, await toRestoreRequest(deps, subject, options), options);
-  },
+  replace: (deps, subject, options) =>
+    subject.data.repository === undefined
+      ? replaceWithoutBackup(deps, subject, options)
+      : replaceWithBackup(deps, subject, options),
   prepare: prepareDump,
   probe: awaitConnections,
   load: loadDump,
   revert: async (deps, subject, options) => {
     await revertFiles(deps, subject, options);
-    const { volume, lineage } = subject.data;
-    const repository = findOwnLocation(deps, volume)?.backup?.repository;
-    if (lineage && repository) await ensureStatus(deps, { volume, repository, lineage }, options);
+    await continueLineage(deps, subject.data, options);
   },
   discard: discardFiles,
 };
+
+async function replaceWithBackup(
+  deps: BackupDeps,
+  subject: Subject & StepRequest,
+  options: Reporting,
+) {
+  await keepFiles(deps, subject, options);
+  const spared = await restoreVolume(deps, await toRestoreRequest(deps, subject, options), options);
+  const roots = await listRoots(deps, subject.data, options);
+  const unchanged = roots.filter(({ volume = "" }) => spared.includes(volume));
+  await discardKept(
+    unchanged.map((root) => keptPathOf(root, subject.restore.id)),
+    options,
+  );
+}
+
+/** Brings back replaced data, or empties a cache. The lock stops the tasks that the record does not. */
+async function replaceWithoutBackup(
+  deps: BackupDeps,
+  subject: Subject & StepRequest,
+  { signal, report }: Reporting,
+) {
+  const { restore, data, author } = subject;
+  const { volume, node } = data;
+  report({ step: "replacing", volume });
+  const scope = {
+    volumes: [volume],
+    nodes: nodesSharing(deps, volume, deps.self),
+    purpose: "restored",
+  };
+  await using lock = await deps.locks.acquire(scope, { signal, author });
+  await lock.waitUntilStopped();
+  if (data.isEmptied) return await emptyFiles(deps, subject, lock);
+  await swapFiles(deps, subject, lock);
+  const source = { id: restore.undoes ?? "", volume, node };
+  const replaced = deps.state.get().replacedData?.find((kept) => isSameReplacedData(kept, source));
+  if (replaced !== undefined) await continueLineage(deps, replaced, lock);
+  deps.recordEvent(
+    "VolumeRestored",
+    volume,
+    `${volume} on ${node} has the data again that restore ${source.id} had replaced.`,
+  );
+}
+
+/** The next backups of data that has come back belong to its earlier ones. */
+async function continueLineage(
+  deps: BackupDeps,
+  { volume, lineage }: Pick<RestoredData, "volume" | "lineage">,
+  options: Abortable,
+): Promise<void> {
+  const repository = findOwnLocation(deps, volume)?.backup?.repository;
+  if (lineage && repository) await ensureStatus(deps, { volume, repository, lineage }, options);
+}
 
 async function toRestoreRequest(
   deps: BackupDeps,
@@ -101,7 +166,7 @@ async function toRestoreRequest(
   const isRecorded = location !== undefined && !location.lost;
   const mayExist =
     volume.includes("/") || (await deps.local.store.find(volume, options)) !== undefined;
-  const replace = mayExist && (isRecorded || restore.mayReplace === true);
+  const replace = mayExist && (isRecorded || data.hadData === true || restore.mayReplace === true);
   const downloaded = await findScratchPath(deps, subject, "download", options);
   return { ...source, volume, author, replace, downloaded };
 }

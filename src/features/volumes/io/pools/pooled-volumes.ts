@@ -1,5 +1,6 @@
 // Presents the directories in this node's pools as volumes.
 
+import { findRestoreOfData } from "../../../../model/state/backups/restores.ts";
 import { dirname } from "node:path";
 import type { StorageState, Volume, VolumeDefinition } from "../../../../agent/runtime/index.ts";
 import { ApiError, type VolumeView } from "../../../../api/contract/index.ts";
@@ -129,7 +130,10 @@ export class PooledVolumes implements NamedVolumes {
     const { group } = await this.#require(name, options);
     await pools.reserve(group.id, sizeBytes, options);
     // The import that was interrupted has taken one.
-    if (!group.volumes.some(isIncomplete)) await pools.takeSnapshot(group.id, options);
+    if (group.volumes.some(isIncomplete)) return;
+    const restore = findRestoreOfData(this.#context.state.get(), name);
+    const isKept = restore?.data.some((data) => data.group === group.id && data.keptSnapshot);
+    if (!restore?.keepMs || !isKept) await pools.takeSnapshot(group.id, options);
   }
 
   /** The copies in this node's pools: all, or those of one volume. */

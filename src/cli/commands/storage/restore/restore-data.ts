@@ -1,4 +1,4 @@
-// Implements `skein volume restore` for a database: plans, asks once, and reports the result.
+// Runs `skein volume restore` under a record: plans, asks once, and reports the result.
 
 import type { RouteInput } from "../../../../api/contract/routes.ts";
 import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
@@ -6,12 +6,19 @@ import type { BackupSource } from "../../../../api/contract/storage/volume-backu
 import type { RestoreDatabase } from "../../../../client/backup/rebuild/restore-volumes.ts";
 import { assert } from "../../../../lib/index.ts";
 import type { Restore } from "../../../../model/state/backups/restore-record.ts";
-import { hasBegun } from "../../../../model/state/backups/restores.ts";
+import { hasBegun, nameOfRestore } from "../../../../model/state/backups/restores.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
 import { waitUntilRunning } from "../volume-transfer.ts";
-import { describeOrigin, describePlan, describeResult, listRestarted } from "./format-plan.ts";
+import {
+  describeOrigin,
+  describePlan,
+  describeResult,
+  describeUndo,
+  findUndoId,
+  listRestarted,
+} from "./format-plan.ts";
 import { RestoreRun } from "./restore-run.ts";
 
 type Body = RouteInput<"beginRestore">["body"];
@@ -19,6 +26,8 @@ type Request = {
   readonly volume: string;
   readonly source: BackupSource;
   readonly body: Body;
+  /** Returns a line about the data that stays as it is. */
+  readonly describeRest?: (restored: readonly string[]) => string;
   /** Returns further fields of the result, and a note that follows it. */
   readonly conclude?: () => Promise<{ readonly fields: object; readonly note: string }>;
 };
@@ -32,10 +41,10 @@ export async function requestPlan(
   return await client.call("beginRestore", { params: { volume }, body, signal });
 }
 
-/** Returns false, and changes nothing, if the volume has no database that a service runs. */
-export async function restoreDatabase(
+/** Returns false, and changes nothing, if there is neither a database to start nor data to keep. */
+export async function restoreData(
   session: Session,
-  { volume, source, body, conclude }: Request,
+  { volume, source, body, describeRest, conclude }: Request,
   flags: Flags,
 ): Promise<boolean> {
   const plan = await requestPlan(session, volume, { ...body, dryRun: true });
@@ -44,15 +53,16 @@ export async function restoreDatabase(
   for (const warning of plan.warnings) session.note(`warning: ${warning}\n`);
   // A daemon of 0.6 also offers to continue a download, which this user has not confirmed.
   const isContinued = plan.isContinued && hasBegun(plan.restore);
-  if (isContinued)
-    session.note(
-      `continuing the restore of ${named.volume} from ${describeOrigin(named, session.now())}\n`,
-    );
-  else await confirmPlan(session, plan.restore, flags);
-  const replace = flags.replace || plan.restore.data.some(({ hadData }) => hadData);
-  // A backup that has ended since the question is not the one that was confirmed.
-  const confirmed = body.snapshots ? {} : { id: named.id, replace };
-  const decided = isContinued ? { onlyContinue: true } : confirmed;
+  if (isContinued) {
+    const origin = describeOrigin(plan.restore, named, session.now());
+    session.note(`continuing the restore of ${nameOfRestore(plan.restore)} from ${origin}\n`);
+  } else {
+    const isUndo = plan.restore.undoes !== undefined;
+    if (describeRest && !isUndo)
+      session.note(describeRest(plan.restore.data.map((data) => data.volume)));
+    await confirmPlan(session, plan.restore, flags);
+  }
+  const decided = isContinued ? { onlyContinue: true } : toConfirmed(plan.restore, body, flags);
   const { restore: recorded } = await requestPlan(session, volume, { ...body, ...decided });
   if (recorded === null) throw new CliError("conflict", `${volume} has just changed. Try again.`);
   const restore = await new RestoreRun(session, recorded, {
@@ -62,39 +72,72 @@ export async function restoreDatabase(
   const { data, databases, migrations } = restore;
   const { fields, note } = (await conclude?.()) ?? {};
   const backup = named.repository && { id: named.id, atMs: named.atMs, volume: named.source };
-  const result = { volume: named.volume, node: named.node, backup, data, migrations, ...fields };
+  const undo = findUndoId(restore) ?? null;
+  const result = {
+    volume: named.volume,
+    node: named.node,
+    backup,
+    data,
+    migrations,
+    undo,
+    ...fields,
+  };
   const services = [...databases.map(({ key }) => key), ...listRestarted(restore)];
   show(session, { ...result, services }, () => describeResult(restore, session.now()));
-  if (note !== undefined) session.note(note);
-  if (!flags.detach) await waitUntilRunning(session, listRestarted(restore));
+  try {
+    if (!flags.detach) await waitUntilRunning(session, listRestarted(restore));
+  } finally {
+    // The way back matters most if a service does not start.
+    session.note(note ?? describeUndo(restore));
+  }
   return true;
+}
+
+/** A backup that has ended since the question is not the one that was confirmed. */
+function toConfirmed({ data }: Restore, body: Body, { replace }: Flags): Body {
+  if (body.snapshots) return {};
+  if (body.scope) return { confirmedIds: data.map(({ id }) => id), replace, replaceRecorded: true };
+  return { id: body.id ?? data[0]?.id, replace: replace || data.some(({ hadData }) => hadData) };
 }
 
 async function confirmPlan(session: Session, restore: Restore, { yes, replace }: Flags) {
   session.note(describePlan(restore, session.now()));
-  const [named, ...others] = restore.data;
-  assert(named, "a restore has a volume");
-  const members = others.filter(
-    ({ service, slot }) => service !== named.service || slot !== named.slot,
-  );
-  const isDeleted = restore.data.some(({ hadData, group }) => hadData && group === undefined);
-  let refusal: string | undefined;
-  // Two unrelated databases may look like members, so a script has to say that it means them all.
-  if (members.length > 0 && named.repository !== undefined)
-    refusal = `Nothing was changed. To restore all these volumes, add --yes. To restore only ${named.volume}, add --node ${named.node}.`;
-  else if (members.length > 0)
-    refusal = "Nothing was changed. To restore all these volumes, add --yes.";
-  else if ((isDeleted || named.source !== named.volume) && named.hadData && !replace)
-    refusal = `Nothing was changed. To replace the data of ${named.volume}, add --replace. To keep it, name a new volume with --as NAME.`;
+  const remedy = findScriptRemedy(restore, replace === true);
+  const refusal = remedy && `Nothing was changed. ${remedy}`;
   await confirm(session, { yes, question: "Restore it?", ...(refusal && { refusal }) });
 }
 
+/** What a script has to add, if anything, since it cannot be asked. */
+function findScriptRemedy(restore: Restore, replace: boolean): string | undefined {
+  const [named, ...others] = restore.data;
+  assert(named, "a restore has a volume");
+  if (restore.scope !== undefined || restore.undoes !== undefined) {
+    const hasData = restore.data.some(({ hadData }) => hadData);
+    return hasData && !replace ? "To replace this data, add --replace or --yes." : undefined;
+  }
+  const hasMembers = others.some(
+    ({ service, slot }) => service !== named.service || slot !== named.slot,
+  );
+  // Two unrelated databases may look like members, so a script has to say that it means them all.
+  if (hasMembers && named.repository !== undefined)
+    return `To restore all these volumes, add --yes. To restore only ${named.volume}, add --node ${named.node}.`;
+  if (hasMembers) return "To restore all these volumes, add --yes.";
+  const hasPlainData = restore.data.some(({ hadData, group }) => hadData && group === undefined);
+  if ((hasPlainData || named.source !== named.volume) && named.hadData && !replace)
+    return `To replace the data of ${named.volume}, add --replace. To keep it, name a new volume with --as NAME.`;
+  return undefined;
+}
+
 /** `skein volume restore VOLUME --abort` */
-export async function abortRestore(session: Session, volume: string): Promise<void> {
-  const { restore } = await requestPlan(session, volume, { onlyContinue: true });
+export async function abortRestore(
+  session: Session,
+  volume: string,
+  scope?: Body["scope"],
+): Promise<void> {
+  const { restore } = await requestPlan(session, volume, { onlyContinue: true, scope });
   if (restore === null) throw new CliError("not_found", `${volume} has no unfinished restore.`);
   await new RestoreRun(session, restore, { source: {} }).abort();
-  show(session, { volume }, () => `undid the restore of ${volume}\n`);
+  show(session, { volume }, () => `undid the restore of ${nameOfRestore(restore)}\n`);
 }
 
 /** The plan of a rebuild has named the backups already, and its services are followed afterwards. */

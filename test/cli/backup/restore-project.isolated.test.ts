@@ -1,0 +1,159 @@
+// `skein volume restore` of a whole project, from the command to the files.
+
+import t from "tap";
+import { listSnapshots } from "../../../src/cli/commands/storage/replication/snapshots.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
+import { options } from "../../features/backups/backed-up-node.ts";
+import { actingAfter, killedAfter, withDump } from "./restored-cluster.ts";
+import { shopNamed, startShop } from "./shop-with-uploads.ts";
+
+const yes = { yes: true, from: undefined as never };
+const present = ["present", "present", "present"];
+
+t.test("a project goes back as one, and its services start in order", async (t) => {
+  const shop = await startShop(t, shopNamed("blog"));
+  const { restore, contentOf, starts, output, listHalted } = shop;
+  shop.addProjectBackup("saved", { atMs: 1 });
+  starts.length = 0;
+  await t.rejects(restore("shop"), { code: "usage", message: /add --replace or --yes/ });
+  t.strictSame([contentOf(), starts], [present, []], "nothing without a confirmation");
+  await restore("shop", yes);
+  t.strictSame([contentOf(), contentOf("blog")], [["saved", "saved", ""], present]);
+  t.strictSame(starts.slice(0, 2).sort(), ["shop/cache redis:8 ", "shop/db postgres:17 saved"]);
+  t.match(starts[2], "shop/web-pre-start-1");
+  t.strictSame(starts.slice(3).sort(), ["shop/web web:1 saved", "shop/worker worker:1 saved"]);
+  t.strictSame(listHalted(), []);
+  t.match(output.join(""), "shop_cache is a cache or a queue without a backup, and starts empty.");
+  t.notMatch(output.join(""), "warning");
+  t.match(output.at(-1), /^to undo this: skein volume restore shop\/ --snapshot \w+\n$/);
+});
+
+t.test("if one part of a project fails, all of them go back", async (t) => {
+  const { restore, contentOf, addProjectBackup, listHalted, listLeftovers, world } =
+    await startShop(t);
+  addProjectBackup("damaged");
+  await t.rejects(restore("shop", yes), /The restore of shop was undone/);
+  t.strictSame([contentOf(), listHalted(), world.state.replacedData], [present, [], undefined]);
+  t.strictSame(["shop_data", "shop_uploads", "shop_cache"].flatMap(listLeftovers), []);
+});
+
+t.test("backups of earlier releases restore as a project, with a warning", async (t) => {
+  const { restore, contentOf, addBackup, output, session } = await startShop(t);
+  const files = { PG_VERSION: "17", rows: "damaged", "dump.sql": "dumped" };
+  addBackup("shop_data", files, { ...withDump, atMs: 1_000 });
+  addBackup(
+    "shop_uploads",
+    { rows: "later" },
+    { atMs: 73_000, method: "live", database: undefined },
+  );
+  await restore("shop", yes);
+  t.strictSame(contentOf(), ["dumped", "later", ""]);
+  t.match(
+    output.join(""),
+    /warning: the backups are from different times, between .*:01.000Z and .*:13.000Z/,
+  );
+  t.notMatch(output.join(""), "check the database", "pictures are no database");
+  await listSnapshots(session(), "shop", {});
+  t.match(
+    output.at(-1),
+    /backup of shop_data.*\n.*backup of shop_uploads.*\n.*replaced, kept until/,
+  );
+});
+
+t.test("other data without a backup stays, and the plan says so", async (t) => {
+  const { restore, contentOf, addBackup, output } = await startShop(t);
+  addBackup("shop_data", { rows: "saved" });
+  addBackup("shop_cache", { rows: "queued" }, { database: undefined });
+  await restore("shop", yes);
+  t.strictSame(contentOf(), ["saved", "present", "queued"]);
+  t.match(output.join(""), "warning: shop_uploads has no backup, and stays as it is");
+});
+
+t.test("a backup that ends after the plan was confirmed is not restored", async (t) => {
+  const shop = await startShop(t);
+  shop.addProjectBackup("confirmed");
+  const racing = actingAfter(shop, "beginRestore", () => shop.addProjectBackup("newer"));
+  await t.rejects(shop.restore("shop", { yes: true }, racing), /have changed since the plan/);
+  t.strictSame([shop.contentOf(), shop.world.state.restores], [present, undefined]);
+});
+
+t.test(
+  "the restore of one volume names the others, and a service stands for its own",
+  async (t) => {
+    const { restore, contentOf, addProjectBackup, output } = await startShop(
+      t,
+      shopNamed("staging"),
+    );
+    addProjectBackup("saved");
+    await restore("shop/web", { yes: true });
+    t.strictSame(contentOf(), ["present", "saved", "present"]);
+    t.match(
+      output.join(""),
+      "shop_cache, shop_data will not go back with it. To restore the whole project: skein volume restore shop/\n",
+    );
+    await t.rejects(restore("shop_data", { as: "staging_data" }));
+    t.match(output.join(""), /staging_uploads will not .* restore shop\/ --as staging\n/);
+  },
+);
+
+t.test("a project is copied into another namespace, and stays as it is", async (t) => {
+  const { restore, contentOf, addProjectBackup, starts } = await startShop(t, shopNamed("staging"));
+  addProjectBackup("saved");
+  starts.length = 0;
+  for (const flags of [{ as: "shop" }, { node: "a" }])
+    await t.rejects(restore("shop", { ...yes, ...flags }), { code: "invalid" });
+  await restore("shop", { ...yes, as: "staging" });
+  t.strictSame([contentOf(), contentOf("staging")], [present, ["saved", "saved", ""]]);
+  t.notOk(starts.some((start) => start.startsWith("shop/")));
+});
+
+t.test("a copy spares the data that both projects mount, and so does a restore", async (t) => {
+  const staging = shopNamed("staging").replace(
+    "uploads: {}",
+    "uploads: {name: shop_uploads, external: true}",
+  );
+  const { restore, contentOf, addProjectBackup, addBackup, rowsOf, output } = await startShop(
+    t,
+    staging,
+  );
+  addProjectBackup("saved");
+  await restore("shop", { ...yes, as: "staging" });
+  t.strictSame([contentOf(), rowsOf("staging_data")], [present, "saved"]);
+  t.match(output.join(""), "shop_uploads is shared with another project, and stays as it is");
+  addBackup("staging_data", { rows: "staged" });
+  await restore("staging", yes);
+  t.strictSame([contentOf(), rowsOf("staging_data")], [present, "staged"]);
+});
+
+t.test("an interrupted restore of a project is continued or aborted by its name", async (t) => {
+  const shop = await startShop(t);
+  const { restore, contentOf, listHalted } = shop;
+  shop.addProjectBackup("saved");
+  const unfinished = /The restore of shop has not finished.*`skein volume restore shop\/`/;
+  await t.rejects(restore("shop", yes, killedAfter(shop, "replace")), unfinished);
+  await restore("shop", { abort: true });
+  t.strictSame([contentOf(), listHalted()], [present, []]);
+  await t.rejects(restore("shop", yes, killedAfter(shop, "replace")), unfinished);
+  const [snapshot] = shop.addProjectBackup("newer");
+  await t.rejects(restore("shop", { ...yes, snapshot }), unfinished);
+  await t.rejects(restore("shop_uploads", { yes: true }), unfinished);
+  shop.restartDaemon();
+  await restore("shop/", { from: undefined as never });
+  t.strictSame([contentOf(), listHalted()], [["saved", "saved", ""], []]);
+});
+
+t.test("a lost cache is given up, but other lost data without a backup is not", async (t) => {
+  const { restore, addBackup, world, context } = await startShop(t);
+  const lose = (name: string) =>
+    context.submit({ kind: "mark_storage", name, nodeId: nodeId("a"), isMissing: true }, options);
+  addBackup("shop_data", { rows: "saved" });
+  await lose("shop_cache");
+  await restore("shop", yes);
+  t.notOk(locationsOfData(world.state, "shop_cache").some(({ lost }) => lost));
+  await lose("shop_uploads");
+  await t.rejects(
+    restore("shop", yes),
+    /shop_uploads has no backup.*skein volume reset shop_uploads/,
+  );
+});

@@ -1,0 +1,70 @@
+import t from "tap";
+import type { BackupView } from "../../../src/api/contract/storage/volume-backups.ts";
+import { chooseProjectBackup } from "../../../src/features/backups/restore-plan/project-backup.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import type { StorageLocation } from "../../../src/model/state/index.ts";
+
+const members = ["db", "files"].map((volume) => ({ volume, replica: "1" }));
+const here = { slot: 1, nodeId: nodeId("a"), nodeName: "a", users: [], hasData: true };
+
+/** `db@3` is of an earlier release, and `db#3` is part of the set of that second. */
+function parse(id: string, fields: Partial<BackupView> = {}): BackupView {
+  const [volume = "", second = ""] = id.split(/[@#]/);
+  const set = id.includes("#") && { set: second, members, consistency: "instant" };
+  const common = { replica: "1", lineage: "one", cluster: "c", method: "paused", siblings: [] };
+  return { id, volume, atMs: 1_000 * Number(second), isEmpty: false, ...common, ...set, ...fields };
+}
+
+function choose(
+  backups: readonly (string | BackupView)[],
+  wanted: { id?: string; atMs?: number } = {},
+  ofFiles: Partial<StorageLocation> = {},
+) {
+  const all = backups.map((backup) => (typeof backup === "string" ? parse(backup) : backup));
+  const parts = members.map((member) => ({
+    ...member,
+    repository: "/repository",
+    location: { ...here, ...(member.volume === "files" && ofFiles) },
+    all: all.filter(({ volume }) => volume === member.volume),
+  }));
+  const chosen = chooseProjectBackup(parts, { name: "shop", nowMs: 1e6, ...wanted });
+  return [[...chosen.backups.values()].map(({ id }) => id).join(" "), chosen.warnings.join("\n")];
+}
+
+t.test("the newest backup that has all volumes is chosen", async (t) => {
+  const both = ["db#1", "files#1", "db#2", "files#2"];
+  t.strictSame(choose(both), ["db#2 files#2", ""]);
+  t.strictSame(choose(both, { atMs: 1_000 }), ["db#1 files#1", ""]);
+  t.strictSame(choose(both, { id: "files#1" }), ["db#1 files#1", ""]);
+  t.match(choose([...both, "db#3"]), ["db#2 files#2", /were skipped.*--snapshot db#3/]);
+  t.match(choose([...both, "db#3", "files#4"], { id: "db#3" }), [
+    "db#3 files#2",
+    /different times/,
+  ]);
+});
+
+t.test("a warning says when the volumes may not match", async (t) => {
+  const earlier = ["db@10", "files@12", "db@20", "files@29"];
+  t.match(choose(earlier), ["db@20 files@29", /different times/]);
+  t.match(choose(earlier, { id: "db@10" }), ["db@10 files@12", /different times/]);
+  t.match(choose(["db#1", parse("files#1", { consistency: undefined })]), [
+    /db/,
+    /no common instant/,
+  ]);
+});
+
+t.test("a volume that is newer than the backup gets a later one only if it is lost", async (t) => {
+  const all = ["db#1", "db#2", "files#2"];
+  t.match(choose(all, { id: "db#1" }), [/^db#1$/, /also of files/]);
+  t.equal(choose(all, { id: "db#1" }, { lost: "node_removed" })[0], "db#1 files#2");
+});
+
+t.test("it guesses neither between unrelated data nor about vanished backups", async (t) => {
+  const reset = parse("files#2", { lineage: "two" });
+  t.throws(() => choose(["db#1", "files#1", "db#2", reset]), /Unrelated data/);
+  const success = { id: "files#1", atMs: 1_000, bytes: 1 };
+  const backup = { lineage: "one", cluster: "c", repository: "/repository", sinceMs: 0, success };
+  t.throws(() => choose(["db#1"], {}, { backup } as never), /no backup of files/);
+  t.throws(() => choose([]), /shop has no backup/);
+  t.throws(() => choose(["db#1"], { id: "other" }), /shop has no backup other/);
+});
