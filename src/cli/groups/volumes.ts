@@ -207,6 +207,7 @@ function addSnapshotCommands(volume: Command): void {
       .option("--node <NODE>", "with --from: restore on this node")
       .option("--replica <SLOT>", "with --from: the replica whose backup to use")
       .option("--replace", "replace the present data, also without a terminal")
+      .option("--delete-first", "if the disk is too small: back up the present data, and delete it")
       .option("--abort", "undo an unfinished restore")
       .option(...yesFlag)
       .option(...detach),

@@ -45,7 +45,11 @@ t.test("a restore is refused while another has one of its volumes or services", 
   }))
     t.throws(() => record({ ...blog, ...shared }), /restore of shop_data has not finished/, what);
   record(blog);
-  t.strictSame(world.state.restores, [shop, blog], "unrelated restores run side by side");
+  t.strictSame(
+    world.state.restores,
+    [{ ...shop, begunAtMs: world.now }, blog],
+    "unrelated restores run side by side",
+  );
 });
 
 t.test("of two downloads with a common client, only one can begin", async (t) => {
@@ -91,7 +95,7 @@ t.test("a command that was taken over can neither advance nor end the restore", 
   record(second);
   t.throws(() => record({ ...first, phase: "starting" }), /taken over/);
   t.throws(() => record(first, { hasEnded: true }), /taken over/);
-  t.strictSame(world.state.restores, [second]);
+  t.strictSame(world.state.restores, [{ ...second, begunAtMs: world.now }]);
   t.strictSame(listHalted().sort(), ["shop/db", "shop/web"]);
 });
 

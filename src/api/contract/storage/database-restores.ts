@@ -64,6 +64,8 @@ export const routes = {
         .optional(),
       /** Like `replace`, but spares files that the cluster does not count as the data. */
       replaceRecorded: flag,
+      /** Backs up the present data and deletes it, instead of keeping it beside the download. */
+      deleteFirst: flag,
       /** Begins no new restore. */
       onlyContinue: flag,
       dryRun: flag,
@@ -81,6 +83,18 @@ export const routes = {
       phase: restorePhaseSchema.optional(),
       /** The snapshot that keeps the replaced data of a pool. */
       kept: z.strictObject({ group: z.string().max(256), snapshot: snapshotId }).optional(),
+      /** The backups of the phase `saving`. */
+      saved: z
+        .array(
+          z.strictObject({
+            volume: dataName,
+            node: z.string().max(256),
+            repository: z.string().max(2_048),
+            id: snapshotId,
+          }),
+        )
+        .max(1_000)
+        .optional(),
     }),
     response: restoreSchema,
   },

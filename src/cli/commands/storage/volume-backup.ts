@@ -30,6 +30,7 @@ export type RestoreFlags = YesFlag &
     readonly node?: string;
     readonly replica?: string;
     readonly replace?: boolean;
+    readonly deleteFirst?: boolean;
     readonly abort?: boolean;
     readonly detach?: boolean;
   };

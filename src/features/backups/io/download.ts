@@ -17,8 +17,10 @@ export type RestoreRequest = {
   /** The volume has data, which the operator has agreed to replace. */
   readonly replace: boolean;
   readonly author: string;
-  /** Where {@link downloadAhead} puts the backup. Only the restore of a database has one. */
+  /** Where {@link downloadAhead} puts the backup. Only a restore with a record has one. */
   readonly downloaded?: string;
+  /** The present files are deleted before the download, which takes their place. */
+  readonly deletesFirst?: boolean;
 };
 
 /** Marks a directory that is still being filled. */
@@ -48,7 +50,7 @@ export async function download(
 /** Fetches a backup for the next {@link download}, so that its tasks need not stop for that. */
 export async function downloadAhead(
   deps: BackupDeps,
-  request: Required<RestoreRequest>,
+  request: RestoreRequest & { readonly downloaded: string },
   options: Abortable,
 ): Promise<void> {
   const { downloaded } = request;
@@ -74,7 +76,7 @@ async function fetchFiles(
   const { repository } = access;
   const { bytes = 0 } = backup;
   const keepsFiles = downloaded !== undefined;
-  if (replace)
+  if (replace && !request.deletesFirst)
     await requireRoom(deps, { volume, repository, directory, bytes, keepsFiles }, options);
   using watching = new DisposableStack();
   // Such a download goes straight into the pool, which no other service writes to.

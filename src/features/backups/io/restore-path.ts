@@ -15,6 +15,7 @@ import { activeTasks, nodesSharing } from "../../volumes/io/volume-locks.ts";
 import { BackupError } from "../errors.ts";
 import { findFilledLocation } from "../restore-target.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
+import { emptyDirectory } from "./databases/restore-files.ts";
 import { download, type RestoreRequest, removeTree } from "./download.ts";
 import { enclosingPaths, resolveHostPath } from "./host-paths.ts";
 
@@ -51,7 +52,9 @@ export async function restorePath(deps: BackupDeps, request: RestoreRequest, opt
   });
   // Tasks keep running during the download, unless they would see it.
   const canKeepRunning = replace && location?.nodeId === self && !target.isMountPoint;
-  if (!canKeepRunning) await stopTasks();
+  if (!canKeepRunning || request.deletesFirst) await stopTasks();
+  const isDirectory = statSync(target.path, { throwIfNoEntry: false })?.isDirectory();
+  if (request.deletesFirst && isDirectory) await emptyDirectory(target.path, options);
   await removeTree(target.staging, options);
   await mkdir(dirname(target.staging), { recursive: true });
   await mkdir(target.staging, { mode: 0o700 });

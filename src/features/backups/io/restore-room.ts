@@ -11,12 +11,15 @@ import { BackupError } from "../errors.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { listRoots } from "./databases/restore-files.ts";
 
-type Download = {
+type Sized = {
   readonly volume: string;
-  readonly repository: string;
-  readonly directory: string;
+  readonly repository?: string | undefined;
   /** The apparent size of the backup's files. */
   readonly bytes: number;
+};
+
+type Download = Sized & {
+  readonly directory: string;
   /** The present files stay until the restore has succeeded. */
   readonly keepsFiles: boolean;
 };
@@ -24,28 +27,45 @@ type Download = {
 /** What stays free, as for the copy of a backup. A small disk keeps a tenth of its size. */
 const maxReserveBytes = 512 * 2 ** 20;
 const spaceCheckMs = 250;
+const deleteFirstOffer =
+  "\nOr add --delete-first, which stops the services, backs up the present data, and deletes it before the download.";
 
 /**
  * Checks for room beside the present data. Only that data shows how much of a backup's size is
  * holes or hard links, so without it a refusal could be wrong.
  */
 export async function requireRoom(deps: BackupDeps, download: Download, options: Abortable) {
-  const { volume, directory, bytes, keepsFiles } = download;
-  const paths = (await listRoots(deps, download, options))
-    .map(({ path }) => path)
-    .filter(existsSync);
-  const [root] = paths;
+  const { volume, directory, keepsFiles } = download;
+  const { root, needed, allocated } = await estimate(deps, download, options);
   if (root === undefined) return;
   // A host path is renamed into place, and a pool grows by itself.
-  const mayBeCopied = !volume.startsWith("/") && !deps.local.isPooled(volume);
-  const isCopied = mayBeCopied && !(await canLink(directory, root));
-  const allocated = await measure(paths, [], options);
-  const apparent = await measure(paths, ["--apparent-size", "--count-links"], options);
-  const needed = Math.max(0, bytes - Math.max(0, apparent - allocated));
+  const isPooled = deps.local.isPooled(volume);
+  const isCopied = !volume.startsWith("/") && !isPooled && !(await canLink(directory, root));
   const neededForCopy = isCopied ? Math.max(0, needed - (keepsFiles ? 0 : allocated)) : 0;
   const isOneDisk = (await stat(directory)).dev === (await stat(root)).dev;
-  await requireSpace(deps, directory, needed + (isOneDisk ? neededForCopy : 0));
-  if (neededForCopy > 0) await requireSpace(deps, root, neededForCopy);
+  const offer = keepsFiles && !isPooled ? deleteFirstOffer : "";
+  await requireSpace(deps, directory, needed + (isOneDisk ? neededForCopy : 0), offer);
+  if (neededForCopy > 0) await requireSpace(deps, root, neededForCopy, offer);
+}
+
+/** Checks for room in the place of the present data. */
+export async function requireRoomAfterDeletion(
+  deps: BackupDeps,
+  backup: Sized,
+  options: Abortable,
+) {
+  const { root, needed, allocated } = await estimate(deps, backup, options);
+  if (root !== undefined && needed > allocated) await requireSpace(deps, root, needed - allocated);
+}
+
+/** The space that a backup needs, and that the present data takes. */
+async function estimate(deps: BackupDeps, backup: Sized, options: Abortable) {
+  const paths = (await listRoots(deps, backup, options)).map(({ path }) => path).filter(existsSync);
+  const [root] = paths;
+  if (root === undefined) return { root, needed: backup.bytes, allocated: 0 };
+  const allocated = await measure(paths, [], options);
+  const apparent = await measure(paths, ["--apparent-size", "--count-links"], options);
+  return { root, needed: Math.max(0, backup.bytes - Math.max(0, apparent - allocated)), allocated };
 }
 
 /** A signal that aborts when the disk of a download runs low. */
@@ -78,7 +98,7 @@ export async function requireRoomForCopy(
   { from, to }: { readonly from: string; readonly to: string },
   options: Abortable,
 ): Promise<void> {
-  await requireSpace(deps, to, await measure([from], [], options));
+  await requireSpace(deps, to, await measure([from], [], options), deleteFirstOffer);
 }
 
 /** Whether a disk has less than running services need. */
@@ -87,7 +107,12 @@ export async function isLowOnSpace(path: string): Promise<boolean> {
   return free < reserve;
 }
 
-async function requireSpace({ local, state }: BackupDeps, directory: string, bytes: number) {
+async function requireSpace(
+  { local, state }: BackupDeps,
+  directory: string,
+  bytes: number,
+  offer = "",
+) {
   const { free, reserve } = await readSpace(directory);
   if (free >= bytes + reserve) return;
   const amount = bytes > 0 ? formatBytes(bytes) : "more";
@@ -99,7 +124,7 @@ async function requireSpace({ local, state }: BackupDeps, directory: string, byt
     : ".";
   throw new BackupError(
     "conflict",
-    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space${example}`,
+    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space${example}${offer}`,
   );
 }
 

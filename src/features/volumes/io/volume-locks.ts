@@ -8,6 +8,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { isSharedVolume } from "../../../model/spec/index.ts";
 import {
   describeUnfinishedRestore,
+  findRestoreHoldingBackups,
   findRestoreOfData,
 } from "../../../model/state/backups/restores.ts";
 import {
@@ -63,7 +64,9 @@ export class VolumeLocks {
     const job = jobRefusal(tasks);
     if (job !== undefined) throw new ApiError("conflict", job);
     for (const volume of request.purpose === "restored" ? [] : scope.volumes) {
-      const restore = findRestoreOfData(state.get(), volume);
+      const findRestore =
+        request.purpose === "backed up" ? findRestoreHoldingBackups : findRestoreOfData;
+      const restore = findRestore(state.get(), volume);
       if (restore !== undefined) throw new ApiError("conflict", describeUnfinishedRestore(restore));
     }
     const id = randomUUID();
@@ -211,7 +214,7 @@ export function findReadBlocker(
     .get()
     .volumeLocks?.find(({ volumes, nodes }) => volumes.includes(volume) && nodes.includes(node));
   if (lock !== undefined) return `It is being ${lock.purpose}.`;
-  const restore = findRestoreOfData(deps.state.get(), volume);
+  const restore = findRestoreHoldingBackups(deps.state.get(), volume);
   if (restore !== undefined) return describeUnfinishedRestore(restore);
   const where = { volumes: [volume], nodes: nodesSharing(deps, volume, node) };
   return stops ? jobRefusal(activeTasks(deps, where)) : undefined;

@@ -10,6 +10,7 @@ const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).re
 
 /**
  * - `downloading`: the restore has not begun, since nothing is stopped or changed yet.
+ * - `saving`: the services are stopped, and the data that is deleted first is backed up.
  * - `replacing`, `reverting`: the database and its clients are stopped, and its files change.
  * - `starting`: the database starts, and loads its dump.
  * - `migrating`: the migrations run again.
@@ -17,6 +18,7 @@ const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).re
  */
 export const restorePhaseSchema = z.enum([
   "downloading",
+  "saving",
   "replacing",
   "starting",
   "migrating",
@@ -45,6 +47,8 @@ const restoredDataSchema = z.object({
   /** Its pool, in which a snapshot keeps the replaced data. */
   group: name.optional(),
   keptSnapshot: name.optional(),
+  /** The backup of the data that is deleted first. */
+  savedAs: z.object({ repository: name, id: z.string().max(64) }).optional(),
   /** The backup's files are inconsistent, and this dump among them takes their place. */
   dump: z
     .object({
@@ -83,7 +87,9 @@ export const restoreSchema = z.object({
   undoes: name.optional(),
   /** How long the data that it replaces is kept afterwards. Absent if that is deleted. */
   keepMs: z.number().positive().optional(),
-  /** With `keepMs`, when it stopped the services. Set by `apply`. */
+  /** It backs up the present data and deletes it before the download, since both do not fit. */
+  deletesFirst: flag,
+  /** When it stopped the services. Set by `apply`. */
   begunAtMs: z.number().optional(),
   /** The volume that the command has named comes first. */
   data: list(restoredDataSchema),

@@ -2,7 +2,7 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
-import type { Restore } from "./restore-record.ts";
+import type { Restore, RestoredData } from "./restore-record.ts";
 
 type WithRestores = { readonly restores?: readonly Restore[] };
 
@@ -31,6 +31,18 @@ export function findRestoreOfData(state: WithRestores, name: string): Restore | 
   return restore && hasBegun(restore) ? restore : undefined;
 }
 
+/** Like {@link findRestoreOfData}, but not while the restore itself needs a backup of the data. */
+export function findRestoreHoldingBackups(state: WithRestores, name: string): Restore | undefined {
+  const restore = findRestoreOfData(state, name);
+  return restore?.phase === "saving" ? undefined : restore;
+}
+
+/** A pool grows instead, and a cache needs no download. */
+export function isDeletedFirst({ deletesFirst }: Restore, data: RestoredData): boolean {
+  if (!deletesFirst || !data.hadData) return false;
+  return data.repository !== undefined && data.group === undefined;
+}
+
 /** The restore of a service's own database. */
 export function findRestoreOfService(
   { restores }: WithRestores,
@@ -44,7 +56,7 @@ export function findRestoreOfService(
 /** The services that must not run in the restore's present phase. */
 export function listHeldServices({ phase, isReverted, databases, clients }: Restore) {
   if (phase === "downloading") return [];
-  const holdsDatabases = phase === "replacing" || isReverted;
+  const holdsDatabases = phase === "saving" || phase === "replacing" || isReverted;
   return holdsDatabases ? [...clients, ...databases] : clients;
 }
 

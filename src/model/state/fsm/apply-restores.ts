@@ -52,7 +52,7 @@ function advance(
   const unavailable = begins ? findUnavailableData(state, proposed) : undefined;
   if (unavailable !== undefined)
     return rejected(state, "conflict", `The replaced data of ${unavailable} is no longer kept.`);
-  const begunAtMs = begins && proposed.keepMs !== undefined ? nowMs : before?.begunAtMs;
+  const begunAtMs = begins ? nowMs : before?.begunAtMs;
   const restore = {
     ...withStops(state, before, proposed),
     ...(begunAtMs !== undefined && { begunAtMs }),

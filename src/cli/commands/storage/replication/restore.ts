@@ -40,7 +40,7 @@ export async function restoreVolume(
   const mayContinue = atMs === undefined && id !== "diverged";
   const body = { onlyContinue: true, as: flags.as, id: flags.snapshot };
   if (mayContinue && (await restoreData(session, { volume, source, body }, flags))) return;
-  if (secret ?? secretFile ?? node ?? replica ?? replace ?? hasOnlyBackups)
+  if (secret ?? secretFile ?? node ?? replica ?? replace ?? flags.deleteFirst ?? hasOnlyBackups)
     throw new CliError("usage", `To restore ${volume} from an off-site backup, add --from backup.`);
   if ((flags.at === undefined) === (flags.snapshot === undefined)) {
     throw new CliError(

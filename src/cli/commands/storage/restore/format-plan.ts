@@ -7,6 +7,7 @@ import { withoutPin } from "../../../../model/spec/index.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 import {
   continueRestoreCommand,
+  isDeletedFirst,
   restoreProjectCommand,
 } from "../../../../model/state/backups/restores.ts";
 import { findProjectOf, type NamedData } from "../../../session/resolve-data.ts";
@@ -54,11 +55,15 @@ function describeChange(restore: Restore, data: RestoredData, nowMs: number): st
   ];
 }
 
-function describePresentData({ data, keepMs }: Restore): string[] {
+function describePresentData({ data, keepMs, deletesFirst }: Restore): string[] {
   const replaced = data.filter(({ hadData }) => hadData);
   if (replaced.length === 0) return [];
   if (replaced.every(({ group }) => group !== undefined))
     return ["The present data is kept as a snapshot."];
+  if (deletesFirst)
+    return [
+      "The present data is backed up and deleted. The services stay stopped during that and the download.",
+    ];
   if (keepMs === undefined)
     return ["Once the restore has succeeded, the present data is permanently deleted."];
   return [
@@ -86,6 +91,14 @@ export function describeOtherData(
   return `warning: ${others.join(", ")} will not go back with it. To restore the whole project: ${restoreProjectCommand(source.name)}${copy}\n`;
 }
 
+/** What to do after a restore has failed in its present phase, and was undone. */
+export function describeAlternative({ phase, undoes }: Restore): string {
+  if (undoes !== undefined) return "The replaced data is still kept.";
+  if (phase === "saving")
+    return "Correct the backups, or free some space and leave out --delete-first.";
+  return "Choose another backup, or get the files of a volume with --as NAME.";
+}
+
 /** Follows "still". */
 export function describeStep(step: RestoreStep, { volume, service }: RestoredData): string {
   const activities: Readonly<Record<RestoreStep, string>> = {
@@ -110,13 +123,19 @@ export function describeResult(restore: Restore, nowMs: number): string {
 }
 
 /** The id from which a further restore brings back what this one has replaced. */
-export function findUndoId({ id, data, keepMs }: Restore): string | undefined {
-  return keepMs !== undefined && data.some(({ hadData }) => hadData) ? id : undefined;
+export function findUndoId(restore: Restore): string | undefined {
+  const [first] = listUndoable(restore);
+  return first && (restore.deletesFirst ? first.savedAs?.id : restore.id);
+}
+
+function listUndoable(restore: Restore): readonly RestoredData[] {
+  const isKept = ({ hadData }: RestoredData) => hadData && restore.keepMs !== undefined;
+  return restore.data.filter((data) => isKept(data) || isDeletedFirst(restore, data));
 }
 
 export function describeUndo(restore: Restore): string {
   const id = findUndoId(restore);
   if (id === undefined) return "";
-  const kept = { ...restore, data: restore.data.filter(({ hadData }) => hadData) };
-  return `to undo this: ${continueRestoreCommand(kept)} --snapshot ${id}\n`;
+  const command = continueRestoreCommand({ ...restore, data: listUndoable(restore) });
+  return `to undo this: ${command} --snapshot ${id}${restore.deletesFirst ? " --delete-first" : ""}\n`;
 }

@@ -31,7 +31,11 @@ type Request = {
   /** Returns further fields of the result, and a note that follows it. */
   readonly conclude?: () => Promise<{ readonly fields: object; readonly note: string }>;
 };
-type Flags = YesFlag & { readonly replace?: boolean; readonly detach?: boolean };
+type Flags = YesFlag & {
+  readonly replace?: boolean;
+  readonly deleteFirst?: boolean;
+  readonly detach?: boolean;
+};
 
 export async function requestPlan(
   { client, signal }: Session,
@@ -44,9 +48,10 @@ export async function requestPlan(
 /** Returns false, and changes nothing, if there is neither a database to start nor data to keep. */
 export async function restoreData(
   session: Session,
-  { volume, source, body, describeRest, conclude }: Request,
+  { volume, source, body: choice, describeRest, conclude }: Request,
   flags: Flags,
 ): Promise<boolean> {
+  const body = { ...choice, deleteFirst: flags.deleteFirst };
   const plan = await requestPlan(session, volume, { ...body, dryRun: true });
   const [named] = plan.restore?.data ?? [];
   if (plan.restore === null || named === undefined) return false;

@@ -1,6 +1,7 @@
 // Takes a restore through its phases. See docs/design/storage.md#restoring-data.
 
 import { hasReason } from "../../../../api/contract/problem.ts";
+import type { RouteInput } from "../../../../api/contract/routes.ts";
 import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
 import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
 import { waitForRollout } from "../../../../client/rollout/wait.ts";
@@ -22,14 +23,17 @@ import { CliError } from "../../../session/cli-error.ts";
 import type { Session } from "../../../session/session.ts";
 import { waitUntilStopped } from "../../deploy/wait-until-gone.ts";
 import { withProgress } from "../volume-transfer.ts";
-import { describeStep } from "./format-plan.ts";
+import { describeAlternative, describeStep } from "./format-plan.ts";
 import { awaitOperations, isSnapshot, listPools, restorePool } from "./restore-pools.ts";
+import { savePresentData } from "./save-present-data.ts";
 
 type Options = {
   readonly source: BackupSource;
   /** Does not wait for the database, unless a dump or a migration needs it. */
   readonly detach?: boolean | undefined;
 };
+
+type Results = Pick<RouteInput<"advanceRestore">["body"], "kept" | "saved">;
 
 /** Errors that say nothing about the data, so that the same command can continue. */
 const unfinishedCodes = ["unreachable", "no_quorum", "timed_out", "not_placeable"] as const;
@@ -66,7 +70,8 @@ export class RestoreRun {
     try {
       await this.#goForward();
     } catch (error) {
-      const isUntouched = !hasBegun(this.#restore);
+      const failed = this.#restore;
+      const isUntouched = !hasBegun(failed);
       if (isUntouched && this.#session.signal.aborted) return await this.#withdraw();
       if (!isUntouched && this.#mayContinueAfter(error)) throw this.#toUnfinished(error);
       await this.abort().catch((cause: unknown) => {
@@ -77,9 +82,7 @@ export class RestoreRun {
         throw new CliError("failed", [...lines].join("\n"), { cause });
       });
       if (isUntouched) throw error;
-      const remedy = this.#restore.undoes
-        ? "The replaced data is still kept."
-        : "Choose another backup, or get the files of a volume with --as NAME.";
+      const remedy = describeAlternative(failed);
       throw new CliError("failed", `${messageOf(error)}\n${undone} ${remedy}`, { cause: error });
     }
     await this.#end().catch((error: unknown) => {
@@ -123,6 +126,12 @@ export class RestoreRun {
     if (phase === "ending") return;
     if (phase === "downloading")
       await this.#runStep("download", (each) => !isSnapshot(each) && !!each.hadData);
+    if (this.#restore.deletesFirst && (phase === "downloading" || phase === "saving")) {
+      await this.#stop("saving");
+      await this.#advance("replacing", {
+        saved: await savePresentData(this.#session, this.#restore),
+      });
+    }
     // Half of a dump or of a migration may be in the data, whereas a recovery just goes on.
     if (phase !== "starting" || hasDump) await this.#replace();
     await this.#advance("starting");
@@ -176,11 +185,12 @@ export class RestoreRun {
     await this.#advance(undefined);
   }
 
-  async #stop(phase: "replacing" | "reverting"): Promise<void> {
+  async #stop(phase: "saving" | "replacing" | "reverting"): Promise<void> {
+    const isStopped = this.#restore.phase === "replacing" && this.#restore.deletesFirst;
     const { databases, clients } = await this.#advance(phase);
     if (phase === "reverting") this.#session.note("undoing the restore\n");
     const keys = [...clients, ...databases].map(({ key }) => key);
-    if (keys.length > 0) this.#session.note(`stopping ${keys.join(", ")}\n`);
+    if (keys.length > 0 && !isStopped) this.#session.note(`stopping ${keys.join(", ")}\n`);
     const quiet = { ...this.#session, note: () => undefined };
     for (const { namespace, name } of keys.map(splitServiceKey))
       await waitUntilStopped(quiet, { namespace, service: name });
@@ -235,7 +245,7 @@ export class RestoreRun {
   async #keepPool(volume: string, group: string): Promise<void> {
     const { client, signal } = this.#session;
     const { id } = await client.call("takeSnapshot", { params: { volume }, signal });
-    await this.#advance("replacing", { group, snapshot: id });
+    await this.#advance("replacing", { kept: { group, snapshot: id } });
   }
 
   async #runStep(step: RestoreStep, applies = (_data: RestoredData) => true): Promise<void> {
@@ -261,10 +271,10 @@ export class RestoreRun {
     }
   }
 
-  async #advance(phase: RestorePhase | undefined, kept?: { group: string; snapshot: string }) {
+  async #advance(phase: RestorePhase | undefined, results: Results = {}) {
     const { client, signal } = this.#session;
     const params = { volume: volumeOfRestore(this.#restore) };
-    const body = { attempt: this.#restore.attempt, phase, kept };
+    const body = { attempt: this.#restore.attempt, phase, ...results };
     this.#restore = await client.call("advanceRestore", { params, body, signal });
     return this.#restore;
   }

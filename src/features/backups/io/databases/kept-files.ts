@@ -17,6 +17,7 @@ import { partialSuffix, removeTree } from "../download.ts";
 import { canLink, requireRoomForCopy } from "../restore-room.ts";
 import {
   besideRoot,
+  deletionMarkOf,
   emptyDirectory,
   findScratchPath,
   listRoots,
@@ -137,6 +138,7 @@ export async function discardFiles(deps: BackupDeps, subject: Subject, options: 
     roots.map((root) => keptPathOf(root, restore.id)),
     options,
   );
+  for (const root of roots) await rm(deletionMarkOf(root, restore), { force: true });
   await discardScratch(deps, subject, options);
 }
 

@@ -6,6 +6,9 @@ import type { RestorePlan } from "../../../../api/contract/storage/database-rest
 import type { RouteRequest } from "../../../../api/server/handler.ts";
 import { replacedDataKeptMs } from "../../../../model/state/backups/replaced-data.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import { isDeletedFirst } from "../../../../model/state/backups/restores.ts";
+import { backupSpecOf } from "../../../../model/state/backups/volume-backups.ts";
+import type { ClusterState } from "../../../../model/state/index.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { findReadBlocker } from "../../../volumes/io/volume-locks.ts";
 import { planServices } from "../../restore-plan/services.ts";
@@ -20,10 +23,13 @@ export const noRestore: RestorePlan = { restore: null, isContinued: false, warni
 export async function planRestore(context: BackupContext, request: BeginRequest) {
   const { body, within } = request;
   const keeps = keepsReplacedData(context.state.get());
-  if (body.scope !== undefined && !keeps)
+  const feature = body.deleteFirst
+    ? "--delete-first"
+    : body.scope && `Restoring a whole ${body.scope}`;
+  if (feature && !keeps)
     throw new ApiError(
       "conflict",
-      `Restoring a whole ${body.scope} requires Skein 0.7 on every node. Finish the upgrade, or restore each volume.`,
+      `${feature} requires Skein 0.7 on every node. Finish the upgrade first.`,
     );
   const chosen = await chooseData(context, request);
   if (chosen === undefined) return noRestore;
@@ -44,11 +50,28 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
     ...(scope && { scope }),
     ...(undoes && { undoes }),
     // The return to a snapshot leaves a diverged one.
-    ...(keeps && !body.snapshots && { keepMs: replacedDataKeptMs }),
+    ...(keeps && !body.snapshots && !body.deleteFirst && { keepMs: replacedDataKeptMs }),
+    ...(body.deleteFirst && { deletesFirst: true }),
     data,
     ...services,
   };
+  if (restore.deletesFirst) requireSavable(state, restore);
   return { restore, isContinued: false, warnings: [...chosen.warnings, ...warnings] };
+}
+
+function requireSavable(state: ClusterState, restore: Restore): void {
+  const deleted = restore.data.filter((data) => isDeletedFirst(restore, data));
+  if (deleted.length === 0)
+    throw new ApiError(
+      "invalid",
+      "This restore needs no room beside present data. Leave out --delete-first.",
+    );
+  const unsaved = deleted.find(({ volume }) => backupSpecOf(state, volume) === undefined);
+  if (unsaved !== undefined)
+    throw new ApiError(
+      "conflict",
+      `--delete-first needs a backup of ${unsaved.volume}, whose backups are off. See: skein backup --status`,
+    );
 }
 
 /** A lost cache has no files to replace, and maybe no node. */

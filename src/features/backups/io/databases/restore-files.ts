@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
 import type { Abortable } from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
@@ -10,9 +11,16 @@ import { locationsOfData } from "../../../../model/state/backups/data-locations.
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 import type { BackupDeps } from "../backup-deps.ts";
 import { resolveHostPath } from "../host-paths.ts";
+import type { RepositoryAccess } from "../open-repository.ts";
 import { stagingPath } from "../snapshot-layout.ts";
 
 export type Subject = { readonly restore: Restore; readonly data: RestoredData };
+
+export type SourcedSubject = Subject & {
+  /** For the steps that read a backup. */
+  readonly source?: { readonly access: RepositoryAccess; readonly backup: BackupView } | undefined;
+  readonly author: string;
+};
 
 /** `volume` is the engine's name, and `target` is where an anonymous volume is mounted. */
 export type Root = {
@@ -47,6 +55,11 @@ export async function listRoots(
 /** A name on the same file system, which no task mounts. The engine deletes it with its volume. */
 export function besideRoot(path: string, { id }: Pick<Restore, "id">, purpose: string): string {
   return join(dirname(path), `.skein-${purpose}-${id}-${basename(path)}`);
+}
+
+/** A file which says that a restore has begun to delete the present data. */
+export function deletionMarkOf({ path }: Root, restore: Restore): string {
+  return besideRoot(path, restore, "deleted");
 }
 
 /** A place for files that a repeated step can make again. */

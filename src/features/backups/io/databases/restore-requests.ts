@@ -13,11 +13,11 @@ import type {
   RestoredData,
 } from "../../../../model/state/backups/restore-record.ts";
 import {
-  continueRestoreCommand,
   describeUnfinishedRestore,
   findNamedRestore,
   findRestoreRecord,
   hasBegun,
+  isDeletedFirst,
 } from "../../../../model/state/backups/restores.ts";
 import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
 import {
@@ -27,9 +27,9 @@ import {
 } from "../../../../model/state/index.ts";
 import { replanServices, requireCurrentPlan } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
-import { fetchBackups, resolveAccess } from "../backup-requests.ts";
 import { chooseData } from "./choose-data.ts";
 import { isAbandoned, noRestore, planRestore, requireUnblocked } from "./plan-restore.ts";
+import { findStepSource } from "./step-source.ts";
 
 type BeginRequest = RouteRequest<"beginRestore">;
 type StepRequest = RouteRequest<"runRestoreStep">;
@@ -115,10 +115,11 @@ export async function advanceRestore(
   request: RouteRequest<"advanceRestore">,
 ): Promise<Restore> {
   const { params, body, within } = request;
-  const { phase, kept } = body;
+  const { phase } = body;
   const before = await findOwnRestore(context, request);
   const state = context.state.get();
-  if (phase === "replacing" && !hasBegun(before)) {
+  const stops = phase === "saving" || phase === "replacing";
+  if (stops && !hasBegun(before)) {
     requireUnblocked(context, before.data, { stops: false });
     requireCurrentPlan(state, before);
   }
@@ -126,20 +127,33 @@ export async function advanceRestore(
   const hasMigrations = before.migrations.some(({ isEarly }) => !isEarly);
   if (phase === "ending" && before.phase === "starting" && hasMigrations)
     throw new ApiError("conflict", `The migrations of ${params.volume} have not run again.`);
-  const replans = phase === "replacing" || phase === "migrating";
+  const replans = stops || phase === "migrating";
   const restore: Restore = {
     ...(replans ? replanServices(state, before, within) : before),
     phase: phase ?? before.phase,
     ...(phase === "reverting" && { isReverted: true }),
-    data: before.data.map((data) =>
-      kept && data.group === kept.group ? { ...data, keptSnapshot: kept.snapshot } : data,
-    ),
+    data: before.data.map((data) => withResults(data, body)),
   };
+  const unsaved = restore.data.find((data) => isDeletedFirst(restore, data) && !data.savedAs);
+  if (phase === "replacing" && unsaved !== undefined)
+    throw new ApiError("conflict", `The present data of ${unsaved.volume} is not backed up yet.`);
   return await record(
     context,
     { restore, ...(phase === undefined && { hasEnded: true }) },
     request,
   );
+}
+
+function withResults(
+  data: RestoredData,
+  { kept, saved }: RouteRequest<"advanceRestore">["body"],
+): RestoredData {
+  const backup = saved?.find(({ volume, node }) => volume === data.volume && node === data.node);
+  return {
+    ...data,
+    ...(kept && data.group === kept.group && { keptSnapshot: kept.snapshot }),
+    ...(backup && { savedAs: { repository: backup.repository, id: backup.id } }),
+  };
 }
 
 export async function* runRestoreStep(
@@ -164,8 +178,7 @@ export async function* runRestoreStep(
       return yield { step: "done", volume, node: data.node };
     throw new ApiError("conflict", `${data.node} was removed during the restore of ${volume}.`);
   }
-  const needsBackup = data.repository !== undefined && (step === "download" || step === "replace");
-  const source = needsBackup ? await findSource(context, request, { restore, data }) : undefined;
+  const source = await findStepSource(context, request, { restore, data, node });
   const { id, attempt } = restore;
   yield* context.backups.runStep(
     node.id,
@@ -192,30 +205,6 @@ async function abandonLostData(
 function findNodeOf(state: ClusterState, { node, group }: RestoredData) {
   const primary = group === undefined ? undefined : state.volumeGroups?.get(group)?.primary;
   return state.nodes.values().find(({ id, name }) => (primary ? id === primary : name === node));
-}
-
-async function findSource(
-  context: BackupContext,
-  { body, within, signal }: StepRequest,
-  { restore, data }: { readonly restore: Restore; readonly data: RestoredData },
-) {
-  const { source: volume, repository, id } = data;
-  const access = resolveAccess(context, volume, body);
-  if (access.repository !== repository)
-    throw new ApiError(
-      "invalid",
-      `This restore reads ${repository}. Add its --from and its secret to: ${continueRestoreCommand(restore)}`,
-      { reason: "no_backup" },
-    );
-  const node = findNodeOf(context.state.get(), data);
-  const all = await fetchBackups(
-    context,
-    { volume, access, within, ...(node && { node }) },
-    { signal },
-  );
-  const backup = all.find((candidate) => candidate.id === id && candidate.volume === volume);
-  if (backup !== undefined) return { access, backup };
-  throw new ApiError("not_found", `${repository} no longer has backup ${id} of ${volume}.`);
 }
 
 async function findOwnRestore(

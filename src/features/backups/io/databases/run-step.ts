@@ -1,19 +1,20 @@
 // Runs one step of a restore on the node that has the volume.
 
 import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
-import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, abortOnDispose, assert, whenCell } from "../../../../lib/index.ts";
 import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
 import { isSameReplacedData } from "../../../../model/state/backups/replaced-data.ts";
 import type { RestoredData, RestorePhase } from "../../../../model/state/backups/restore-record.ts";
+import { isDeletedFirst } from "../../../../model/state/backups/restores.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
 import { nodesSharing } from "../../../volumes/io/volume-locks.ts";
 import { BackupError } from "../../errors.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
 import { downloadAhead } from "../download.ts";
-import type { RepositoryAccess } from "../open-repository.ts";
 import { ensureStatus } from "../record-status.ts";
+import { requireRoomAfterDeletion } from "../restore-room.ts";
 import { restoreVolume } from "../restore-volume.ts";
+import { bringBackDeleted, deleteAndRestore } from "./delete-first.ts";
 import {
   discardFiles,
   discardKept,
@@ -25,16 +26,13 @@ import {
   swapFiles,
 } from "./kept-files.ts";
 import { awaitConnections, loadDump, prepareDump } from "./load-dump.ts";
-import { findScratchPath, listRoots, type Subject } from "./restore-files.ts";
+import { findScratchPath, listRoots, type SourcedSubject } from "./restore-files.ts";
 
-export type StepRequest = {
+export type StepRequest = Pick<SourcedSubject, "source" | "author"> & {
   readonly id: string;
   readonly attempt: number;
   readonly position: number;
   readonly step: RestoreStep;
-  /** For `download` and `replace`. */
-  readonly source?: { readonly access: RepositoryAccess; readonly backup: BackupView } | undefined;
-  readonly author: string;
 };
 
 /** Files change only in the phases in which their services are stopped. */
@@ -71,12 +69,15 @@ export async function runStep(deps: BackupDeps, request: StepRequest, reporting:
   reporting.report({ step: "done", volume: data.volume });
 }
 
-type Step = (deps: BackupDeps, subject: Subject & StepRequest, options: Reporting) => Promise<void>;
+type Step = (deps: BackupDeps, subject: SourcedSubject, options: Reporting) => Promise<void>;
 
 const steps: Readonly<Record<RestoreStep, Step>> = {
   download: async (deps, subject, options) => {
     const { volume, repository } = subject.data;
-    if (repository !== undefined) {
+    if (isDeletedFirst(subject.restore, subject.data)) {
+      const { bytes = 0 } = subject.source?.backup ?? {};
+      await requireRoomAfterDeletion(deps, { ...subject.data, bytes }, options);
+    } else if (repository !== undefined) {
       options.report({ step: "downloading", volume });
       await downloadAhead(deps, await toRestoreRequest(deps, subject, options), options);
     } else if (subject.restore.undoes !== undefined)
@@ -94,17 +95,16 @@ const steps: Readonly<Record<RestoreStep, Step>> = {
   probe: awaitConnections,
   load: loadDump,
   revert: async (deps, subject, options) => {
-    await revertFiles(deps, subject, options);
+    const revert = isDeletedFirst(subject.restore, subject.data) ? bringBackDeleted : revertFiles;
+    await revert(deps, subject, options);
     await continueLineage(deps, subject.data, options);
   },
   discard: discardFiles,
 };
 
-async function replaceWithBackup(
-  deps: BackupDeps,
-  subject: Subject & StepRequest,
-  options: Reporting,
-) {
+async function replaceWithBackup(deps: BackupDeps, subject: SourcedSubject, options: Reporting) {
+  if (isDeletedFirst(subject.restore, subject.data))
+    return await deleteAndRestore(deps, subject, options);
   await keepFiles(deps, subject, options);
   const spared = await restoreVolume(deps, await toRestoreRequest(deps, subject, options), options);
   const roots = await listRoots(deps, subject.data, options);
@@ -118,7 +118,7 @@ async function replaceWithBackup(
 /** Brings back replaced data, or empties a cache. The lock stops the tasks that the record does not. */
 async function replaceWithoutBackup(
   deps: BackupDeps,
-  subject: Subject & StepRequest,
+  subject: SourcedSubject,
   { signal, report }: Reporting,
 ) {
   const { restore, data, author } = subject;
@@ -153,11 +153,7 @@ async function continueLineage(
   if (lineage && repository) await ensureStatus(deps, { volume, repository, lineage }, options);
 }
 
-async function toRestoreRequest(
-  deps: BackupDeps,
-  subject: Subject & StepRequest,
-  options: Reporting,
-) {
+async function toRestoreRequest(deps: BackupDeps, subject: SourcedSubject, options: Reporting) {
   const { restore, data, source, author } = subject;
   assert(source, "a download has a source");
   const { volume } = data;
