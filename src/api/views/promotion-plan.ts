@@ -24,6 +24,7 @@ import type { Release } from "../../model/state/releases/release-record.ts";
 import { findSpecToSave } from "../../model/state/releases/saved-specs.ts";
 import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { ApiError } from "../contract/problem.ts";
+import { planProjectCopy } from "./project-copy.ts";
 import { buildPromotedSpec } from "./promotion.ts";
 
 export type PromotionRequest = {
@@ -32,6 +33,8 @@ export type PromotionRequest = {
   /** If absent, all services that both namespaces have are promoted. */
   readonly name?: string;
   readonly isWhole: boolean;
+  /** Creates all services in an empty namespace, for the data of a backup. */
+  readonly isCopy?: boolean | undefined;
 };
 
 export type PromotionPlan = {
@@ -49,6 +52,7 @@ export type PromotionPlan = {
 
 /** @throws ApiError if a service cannot be promoted. */
 export function planPromotion(state: ClusterState, request: PromotionRequest): PromotionPlan {
+  if (request.isCopy) return planProjectCopy(state, request);
   const { from, to, name } = request;
   const sides = new Sides(state, request);
   const sources = listProjectServices(state, from).filter(

@@ -70,7 +70,7 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
       const { params, body, signal } = request;
       if (!body.dryRun) await deps.raft.barrier({ signal });
       const { state } = deps.facts();
-      checkPromotable(state, params.namespace);
+      if (!body.isCopy) checkPromotable(state, params.namespace);
       return await promote(deps, { ...body, from: params.namespace }, request);
     },
   },

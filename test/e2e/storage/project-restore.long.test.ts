@@ -135,19 +135,15 @@ t.test("one command restores an application", { skip, timeout }, async (t) => {
   await undo(undone);
   t.strictSame(await request("/list"), saved, "and so is that");
 
-  writeFileSync(
-    `${directory}/staging.yaml`,
-    JSON.stringify(project).replace("8080:", "8081:").replace(`"shop",`, `"staging",`),
-  );
-  await run(`up -f ${directory}/staging.yaml --sync ./thumbnails`);
-  await request("/add/x", "staging");
-  await watch.until("the folder has data", 120_000, async () =>
-    /staging_thumbnails.* m3 /.test((await hosts.skein(1, "volume", "locations")).stdout),
-  );
   await run("volume restore shop --as staging --yes");
   t.strictSame(await request("/list", "staging"), saved, "staging has the rows and their files");
   await request("/delete/a", "staging");
   t.strictSame(await request("/list"), saved, "it shares nothing with the original");
+  t.notMatch(
+    await run("backup --status"),
+    /staging_\S+ .*(?:pending|backed up)/,
+    "nor its backups",
+  );
   await run("ns rm staging --yes");
 
   for (const [host, label] of [

@@ -103,7 +103,10 @@ export const routes = {
     path: "/v1/namespaces/:namespace/promotion",
     summary: "Deploy the images of a project to another namespace, as one release",
     params: projectParams,
-    body: promotionSchema,
+    body: promotionSchema.extend({
+      /** Creates all services in an empty namespace, without ports, routes, schedules and backups. */
+      isCopy: z.boolean().optional(),
+    }),
     response: promotedSchema,
   },
 } as const satisfies RouteContracts;

@@ -2,13 +2,16 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { isCacheOrQueue } from "../../../model/spec/database.ts";
+import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
 import { dataCoverage } from "../../../model/state/backups/volume-backups.ts";
 import {
   allStorageMounts,
   type ClusterState,
   findLocation,
+  nodeName,
   type StorageLocation,
   storageOf,
+  tasksOf,
 } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import type { StorageMount } from "../../../model/state/volumes/storage-mounts.ts";
@@ -58,6 +61,35 @@ function listLocatedData(state: ClusterState) {
     location && !storageOf(state).get(name)?.locations.length ? { name, owner, location } : [],
   );
   return [...recorded, ...shared];
+}
+
+/** A synced folder has no location until something writes to it, but a copy brings its files. */
+export function listUnwrittenFolders(
+  state: ClusterState,
+  namespace: string,
+): readonly ProjectData[] {
+  const mounts = allStorageMounts(state).filter(
+    ({ name, kind, service, isWritten }) =>
+      kind === "synced" &&
+      isWritten &&
+      service.startsWith(`${namespace}/`) &&
+      locationsOfData(state, name).length === 0,
+  );
+  return [...Map.groupBy(mounts, ({ name }) => name)].flatMap(([volume, own]) => {
+    const [task] = own.flatMap(({ service, slot }) =>
+      tasksOf(state, service).filter((other) => other.desired === "running" && other.slot === slot),
+    );
+    if (task === undefined) return [];
+    const { slot, nodeId, service } = task;
+    const location = {
+      slot,
+      nodeId,
+      nodeName: nodeName(state, nodeId),
+      users: [service],
+      hasData: false,
+    };
+    return { volume, location, mounts: own, isForeign: false };
+  });
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   nodeName,
   type Service,
   serviceKeyOf,
+  storageOf,
 } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { isHalted } from "../../../model/state/releases/release.ts";
@@ -112,9 +113,9 @@ function isInPlace(state: ClusterState, { volume, node, hadData, group }: Restor
   if (group !== undefined) return pool?.id === group;
   const isPooledHere = pool !== undefined && nodeName(state, pool.primary) === node;
   if (isPooledHere) return false;
-  return locationsOfData(state, volume).some(
-    ({ nodeId, lost }) => lost || nodeName(state, nodeId) === node,
-  );
+  const locations = locationsOfData(state, volume);
+  if (locations.length === 0) return storageOf(state).get(volume)?.kind === "synced";
+  return locations.some(({ nodeId, lost }) => lost || nodeName(state, nodeId) === node);
 }
 
 function classifyUsers(state: ClusterState, store: Store, within: Scope["within"]) {

@@ -5,13 +5,15 @@ import type { NamedData } from "../../../session/resolve-data.ts";
 import type { Session } from "../../../session/session.ts";
 import { validateNamespace } from "../../../session/validate-namespace.ts";
 import { type RestoreFlags, readRestoreRequest } from "../volume-backup.ts";
+import { deployCopy } from "./deploy-copy.ts";
 import { abortRestore, restoreData } from "./restore-data.ts";
 
 export async function restoreProject(
   session: Session,
-  { kind, name }: NamedData,
+  named: NamedData,
   flags: RestoreFlags,
 ): Promise<void> {
+  const { kind, name } = named;
   const scope = kind === "project" ? "project" : "service";
   const as = flags.as === undefined ? undefined : validateNamespace(flags.as.replace(/\/$/, ""));
   if (flags.abort) return await abortRestore(session, as ?? name, scope);
@@ -22,6 +24,9 @@ export async function restoreProject(
   const mayContinue = (flags.from ?? flags.at ?? flags.snapshot ?? as) === undefined;
   const continued = { ...request, body: { ...body, onlyContinue: true } };
   if (mayContinue && (await restoreData(session, continued, flags))) return;
-  if (!(await restoreData(session, request, flags)))
+  const mayDeploy =
+    as !== undefined && scope === "project" && (flags.node ?? flags.replica) === undefined;
+  const isNew = mayDeploy && (await deployCopy(session, { project: named, to: as, source }, flags));
+  if (!(await restoreData(session, request, isNew ? { ...flags, yes: true } : flags)))
     throw new CliError("conflict", `${name} has just changed. Try again.`);
 }

@@ -18,6 +18,7 @@ import { buildStore, findSourceVolume, findStore } from "../../restore-plan/memb
 import { chooseProjectBackup, type Part } from "../../restore-plan/project-backup.ts";
 import {
   listProjectData,
+  listUnwrittenFolders,
   mayStartEmpty,
   type ProjectData,
 } from "../../restore-plan/project-data.ts";
@@ -103,7 +104,8 @@ function requireWholeScope({ params, body }: Request): void {
 async function chooseTargets(context: BackupContext, request: Request, scope: string) {
   const { params, body } = request;
   const state = context.state.get();
-  const all = listProjectData(state, scope);
+  const unwritten = body.as === undefined ? [] : listUnwrittenFolders(state, scope);
+  const all = [...listProjectData(state, scope), ...unwritten];
   if (all.length === 0)
     throw new ApiError(
       "not_found",
@@ -181,6 +183,9 @@ function chooseNode(
   { volume, location }: Target,
   chosen: ReadonlyMap<Target, ClusterNode>,
 ): ClusterNode {
+  const state = context.state.get();
+  const unwritten = locationsOfData(state, volume).length === 0 && state.nodes.get(location.nodeId);
+  if (unwritten) return unwritten;
   const [, tied] =
     chosen
       .entries()
@@ -190,7 +195,7 @@ function chooseNode(
           other.nodeId === location.nodeId &&
           other.users.some((user) => location.users.includes(user)),
       ) ?? [];
-  const facts = { state: context.state.get(), observations: context.observations.get() };
+  const facts = { state, observations: context.observations.get() };
   const wanted = { volume, replica: replicaOf(location), lineage: location.backup?.lineage };
   return chooseRestoreTarget(facts, { ...wanted, node: tied }).node;
 }
