@@ -7,6 +7,7 @@ import { restoreInRebuild } from "../../../src/cli/commands/storage/restore/rest
 import { restoreVolumes } from "../../../src/client/backup/rebuild/restore-volumes.ts";
 import { serviceKey, whenCell } from "../../../src/lib/index.ts";
 import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
+import { print } from "../../features/backups/scripted-restic.ts";
 import { project, startRestoredCluster, withDump, writeFiles } from "./restored-cluster.ts";
 
 const saved = { PG_VERSION: "17", rows: "saved" };
@@ -34,8 +35,13 @@ t.test("a dump is loaded into an empty database, before migrations and clients",
   const cluster = await startRestoredCluster(t, project("shop"));
   const files = { PG_VERSION: "17", rows: "damaged", "dump.sql": "dumped" };
   cluster.addBackup("shop_data", files, { ...withDump, atMs: 0 });
+  const listing = Object.keys(files).map((name) => print({ path: `/_data/${name}` }));
+  cluster.restic.on("ls", listing.join("\n"));
   cluster.starts.length = 0;
   await cluster.restore("shop_data", replace);
+  t.strictSame(cluster.restic.callsOf("restore")[0]?.match(/--exclude\S+/g), [
+    "--exclude=/_data/rows",
+  ]);
   t.strictSame(cluster.starts.slice(0, 2), [
     "shop/db postgres:17 ",
     "shop/web-pre-start-1 web:1 dumped",

@@ -4,10 +4,12 @@ import { dirname, join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, abortOnDispose } from "../../../lib/index.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
+import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
+import { listDumpedPaths, maxMarkerDepth } from "../restore-plan/dumped-files.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
 import { requireRoom, watchRoom } from "./restore-room.ts";
-import { readLayout } from "./snapshot-layout.ts";
+import { hasManifest, readLayout } from "./snapshot-layout.ts";
 
 export type RestoreRequest = {
   /** The data to fill. */
@@ -21,6 +23,8 @@ export type RestoreRequest = {
   readonly downloaded?: string;
   /** The present files are deleted before the download, which takes their place. */
   readonly deletesFirst?: boolean;
+  /** The dump that is going to be loaded in place of the database's files. */
+  readonly dump?: RestoredData["dump"];
 };
 
 /** Marks a directory that is still being filled. */
@@ -85,7 +89,13 @@ async function fetchFiles(
     ? []
     : [watchRoom(deps, directory, { signal: abortOnDispose(watching) })];
   const signal = AbortSignal.any([options.signal, ...lowSpace]);
-  await (await openRepository(deps, access, options)).restore(backup.id, target, { signal });
+  const opened = await openRepository(deps, access, options);
+  const { dump } = request;
+  const excluded =
+    dump === undefined || hasManifest(backup)
+      ? []
+      : listDumpedPaths(await opened.listPaths(backup.id, maxMarkerDepth + 1, { signal }), dump);
+  await opened.restore(backup.id, target, { signal, excluded });
 }
 
 export async function removeTree(path: string, { signal }: Abortable): Promise<void> {

@@ -243,12 +243,30 @@ export class Repository {
   }
 
   /** Writes a snapshot's entry into `target`, and compares the files with their checksums. */
-  async restore(id: string, target: string, { signal }: Abortable): Promise<void> {
+  async restore(
+    id: string,
+    target: string,
+    { signal, excluded = [] }: Abortable & { readonly excluded?: readonly string[] },
+  ): Promise<void> {
     const version = await resticVersion({ ...this.#options, signal });
     const hasSparse = version !== undefined && isAtLeast(version, "0.15");
     const flags = ["--no-lock", "--verify", ...(hasSparse ? ["--sparse"] : [])];
+    flags.push(...excluded.map((path) => `--exclude=${path}`));
     await this.#run(["restore", id, `--target=${target}`, ...flags], { signal });
     if (!hasSparse) await runProgram(["sh", "-c", digHoles, target], { signal });
+  }
+
+  /** The absolute paths in a snapshot that have at most `depth` parts. */
+  async listPaths(id: string, depth: number, { signal }: Abortable): Promise<readonly string[]> {
+    const paths: string[] = [];
+    const consume = async (output: AsyncIterable<Uint8Array>) => {
+      for await (const line of createInterface({ input: Readable.from(output) })) {
+        const { path }: { path?: unknown } = JSON.parse(line);
+        if (typeof path === "string" && path.split("/").length - 1 <= depth) paths.push(path);
+      }
+    };
+    await this.#run(["ls", id, "--json", "--no-lock"], { consume, signal });
+    return paths;
   }
 
   /** Deletes snapshots. Their space is freed by {@link prune}. */

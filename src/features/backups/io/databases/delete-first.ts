@@ -20,7 +20,14 @@ export async function deleteAndRestore(
       `The data of ${data.volume} is only in backup ${data.savedAs?.id}, which cannot be read now. Check ${data.savedAs?.repository}.`,
     );
   for (const mark of await listMarks(deps, subject, options)) writeFileInPlaceSync(mark, "");
-  const request = { ...source, volume: data.volume, author, replace: true, deletesFirst: true };
+  const request = {
+    ...source,
+    volume: data.volume,
+    author,
+    replace: true,
+    deletesFirst: true,
+    dump: data.dump,
+  };
   await restoreVolume(deps, request, options);
 }
 
@@ -31,7 +38,9 @@ export async function bringBackDeleted(
   options: Reporting,
 ) {
   const marks = await listMarks(deps, subject, options);
-  if (marks.some(existsSync)) await deleteAndRestore(deps, subject, options);
+  // The dump is that of the other backup.
+  const data = { ...subject.data, dump: undefined };
+  if (marks.some(existsSync)) await deleteAndRestore(deps, { ...subject, data }, options);
 }
 
 async function listMarks(deps: BackupDeps, { restore, data }: Subject, options: Abortable) {

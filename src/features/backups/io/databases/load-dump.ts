@@ -10,7 +10,6 @@ import { ApiError } from "../../../../api/contract/index.ts";
 import { type Abortable, backoffMs, codeOf, messageOf } from "../../../../lib/index.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
 import { backupCommandOf } from "../../../../model/state/backups/backup-command.ts";
-import type { Database } from "../../../../model/state/backups/backup-status.ts";
 import {
   loadCommand,
   probeCommand,
@@ -19,15 +18,9 @@ import { missingProgramStatus } from "../../../../model/state/backups/database-t
 import { perNodeSlot, statusOf, tasksOf } from "../../../../model/state/index.ts";
 import { findDatabases } from "../../../volumes/io/databases/find-database.ts";
 import { BackupError } from "../../errors.ts";
+import { markers, maxMarkerDepth, selectOutermost } from "../../restore-plan/dumped-files.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
 import { emptyDirectory, findScratchPath, listRoots, type Subject } from "./restore-files.ts";
-
-/** The files that mark a server's data directory, or the directory of its log. */
-const markers: Readonly<Record<Exclude<Database["type"], "sqlite">, readonly string[]>> = {
-  postgres: ["PG_VERSION", "archive_status"],
-  mysql: ["ibdata1", "ib_logfile0", "#innodb_redo"],
-  mongodb: ["WiredTiger", "WiredTigerLog.*"],
-};
 
 const probeBackoff = { initialMs: 250, maxMs: 2_000 };
 const probeTimeoutMs = 30_000;
@@ -63,12 +56,20 @@ export async function prepareDump(deps: BackupDeps, subject: Subject, options: A
   const tests = markers[dump.type].flatMap((name) => ["-o", "-name", name]).slice(1);
   for (const sibling of own) {
     for (const { path: top } of await listRoots(deps, sibling, options)) {
-      const search = ["find", "-H", top, "-maxdepth", "4", "(", ...tests, ")", "-printf", "%h\\0"];
+      const search = [
+        "find",
+        "-H",
+        top,
+        "-maxdepth",
+        `${maxMarkerDepth}`,
+        "(",
+        ...tests,
+        ")",
+        "-printf",
+        "%h\\0",
+      ];
       const found = (await runProgram(search, options)).split("\0").filter(Boolean);
-      const outermost = found.filter(
-        (inner) => !found.some((outer) => inner.startsWith(`${outer}/`)),
-      );
-      for (const directory of new Set(outermost)) await emptyDirectory(directory, options);
+      for (const directory of selectOutermost(found)) await emptyDirectory(directory, options);
       await runProgram(["sync", "-f", top], options);
     }
   }

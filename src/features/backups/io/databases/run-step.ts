@@ -164,7 +164,7 @@ async function toRestoreRequest(deps: BackupDeps, subject: SourcedSubject, optio
     volume.includes("/") || (await deps.local.store.find(volume, options)) !== undefined;
   const replace = mayExist && (isRecorded || data.hadData === true || restore.mayReplace === true);
   const downloaded = await findScratchPath(deps, subject, "download", options);
-  return { ...source, volume, author, replace, downloaded };
+  return { ...source, volume, author, replace, downloaded, dump: data.dump };
 }
 
 function findOwnLocation({ state, self }: BackupDeps, volume: string) {
