@@ -1,6 +1,7 @@
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
+import { restoreProjectCommand } from "../../model/state/backups/restores.ts";
 
 type Removal = Pick<RouteResponse<"removeNode">, "storage" | "copies">;
 
@@ -12,16 +13,29 @@ export function describeStrandedData({
     const prefix =
       kind === "path" ? "in" : kind === "image" ? "in the anonymous volumes of" : "of volume";
     const users = services.join(", ") || "no service uses it now; one that does later";
+    const project = findProject(services);
+    const lost = storage.filter(
+      (other) => other.backupAtMs && findProject(other.services) === project,
+    );
+    // Its services could not start on one of several volumes.
+    const command =
+      project && lost.length > 1
+        ? restoreProjectCommand(project)
+        : `skein volume restore ${name} --from backup`;
     const remedy =
       backupAtMs === undefined
         ? `To start empty: skein volume reset ${shellQuoteIfNeeded(name)}`
-        : `To use its backup of ${formatIsoTime(backupAtMs)}: skein volume restore ${name} --from backup`;
+        : `To use its backup of ${formatIsoTime(backupAtMs)}: ${command}`;
     const otherwise = standbys
       ? `start on the standby on ${standbys.join(" or ")}, without the last writes. Unless that happens automatically: skein volume failover ${name}`
       : `wait until it is restored. ${remedy}`;
     const action = replacement ? `start on the backup imported on ${replacement}` : otherwise;
     return { which: `${prefix} ${name}`, effect: `${users} will ${action}` };
   });
+}
+
+function findProject(services: readonly string[]): string | undefined {
+  return services[0]?.split("/")[0];
 }
 
 export function formatStrandedData(removal: Removal & { readonly name: string }): string {

@@ -120,7 +120,10 @@ t.test("a copy spares the data that both projects mount, and so does a restore",
   addProjectBackup("saved");
   await restore("shop", { ...yes, as: "staging" });
   t.strictSame([contentOf(), rowsOf("staging_data")], [present, "saved"]);
-  t.match(output.join(""), "shop_uploads is shared with another project, and stays as it is");
+  t.match(
+    output.join(""),
+    "shop_uploads is shared with other projects or hosts, and stays as it is",
+  );
   addBackup("staging_data", { rows: "staged" });
   await restore("staging", yes);
   t.strictSame([contentOf(), rowsOf("staging_data")], [present, "staged"]);

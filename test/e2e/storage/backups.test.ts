@@ -73,7 +73,11 @@ t.test("plain and pooled volumes return from their backups", { skip, timeout }, 
     await inData(2, name, "rm -r sub; touch mistake");
     const restore = `volume restore shop_${name} --from backup`;
     if (name === "plain") await t.rejects(skein(restore), /add --replace/);
-    await skein(`${restore} --replace`);
+    const undo = async (output: string) =>
+      await skein(`volume restore shop_${name} --snapshot ${JSON.parse(output).undo} --yes --json`);
+    const undone = await undo(await skein(`${restore} --replace --json`));
+    t.match(await inData(2, name, "ls"), "mistake", `the restore of ${name} is undone`);
+    await undo(undone);
     t.equal(
       await inData(2, name, describeFiles),
       expected.get(name),
@@ -89,7 +93,7 @@ t.test("plain and pooled volumes return from their backups", { skip, timeout }, 
   await hosts.kill(2);
   await until("node ls", /m2.*failed/);
   await t.rejects(skein("volume restore shop_plain --from backup"), /node rm --force m2/);
-  t.match(await skein("node rm --force m2 --yes"), /To use its backup of/);
+  t.match(await skein("node rm --force m2 --yes"), /To use its backup of .* restore shop\//);
   await until("status", /skein volume restore shop_pooled --from backup/);
   for (const name of ["plain", "wal", "pooled"])
     await skein(`volume restore shop_${name} --from backup`);

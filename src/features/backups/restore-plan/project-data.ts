@@ -2,6 +2,7 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { isCacheOrQueue } from "../../../model/spec/database.ts";
+import { networkShareId } from "../../../model/spec/index.ts";
 import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
 import { dataCoverage } from "../../../model/state/backups/volume-backups.ts";
 import {
@@ -22,7 +23,7 @@ export type ProjectData = {
   readonly location: StorageLocation;
   /** Those of the deployed services. */
   readonly mounts: readonly StorageMount[];
-  /** It belongs to another project, or to none and another project uses it too. */
+  /** Others may write to it: it is on shared storage, or belongs to another project, or to none. */
   readonly isForeign: boolean;
 };
 
@@ -40,7 +41,8 @@ export function listProjectData(state: ClusterState, scope: string): readonly Pr
     const writers = mounts.filter(({ isWritten }) => isWritten).map(({ service }) => service);
     const users = mounts.length > 0 ? writers : location.users;
     if (owner !== scope && !users.some(isInScope)) return [];
-    const isForeign = owner === undefined ? !users.every(isInProject) : owner !== namespace;
+    const isOwn = owner === undefined ? users.every(isInProject) : owner === namespace;
+    const isForeign = !isOwn || location.shareId === networkShareId;
     return { volume: location.source ?? name, location, mounts, isForeign };
   });
 }

@@ -124,7 +124,8 @@ async function chooseTargets(context: BackupContext, request: Request, scope: st
     const { volume, location, isForeign } = data;
     const part = parts.get(data);
     const backup = part && backups.get(part);
-    if (isForeign) warnings.push(`${volume} is shared with another project, and stays as it is`);
+    if (isForeign)
+      warnings.push(`${volume} is shared with other projects or hosts, and stays as it is`);
     else if (backup?.isArchive)
       warnings.push(`${volume} is on a file server or of a plugin, and stays as it is`);
     else if (part && backup) restored.push({ ...data, backup, repository: part.repository });

@@ -1,11 +1,11 @@
 // Presents the directories in this node's pools as volumes.
 
-import { findRestoreOfData } from "../../../../model/state/backups/restores.ts";
 import { dirname } from "node:path";
 import type { StorageState, Volume, VolumeDefinition } from "../../../../agent/runtime/index.ts";
 import { ApiError, type VolumeView } from "../../../../api/contract/index.ts";
 import type { Abortable } from "../../../../lib/index.ts";
 import { originalSuffix, poolVolumePrefix } from "../../../../model/spec/storage/pool-names.ts";
+import { findRestoreOfData } from "../../../../model/state/backups/restores.ts";
 import { nodeName } from "../../../../model/state/index.ts";
 import {
   groupOfVolume,
