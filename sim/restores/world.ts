@@ -6,11 +6,7 @@ import {
   requireCurrentPlan,
 } from "../../src/features/backups/restore-plan/services.ts";
 import { serviceKey } from "../../src/lib/index.ts";
-import {
-  isBeingBroughtBack,
-  isSurplus,
-  listReplacedData,
-} from "../../src/model/state/backups/replaced-data.ts";
+import { isBeingBroughtBack, isSurplus } from "../../src/model/state/backups/replaced-data.ts";
 import type { Restore, RestorePhase } from "../../src/model/state/backups/restore-record.ts";
 import { findRestoreOfData } from "../../src/model/state/backups/restores.ts";
 import { decodeCommand, encodeCommand } from "../../src/model/state/fsm/command-codec.ts";
@@ -20,10 +16,10 @@ import { listSpecsToSave } from "../../src/model/state/releases/saved-specs.ts";
 import { parseValid } from "../../test/compose/parse.ts";
 import { FakeCluster } from "../../test/scheduler/fake-cluster.ts";
 import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
-import { Disk, type Files } from "./disk.ts";
-import { databaseVolume, db, keepMs, planRestore } from "./plans.ts";
+import { Disk } from "./disk.ts";
+import { check, Oracle } from "./oracle.ts";
+import { databaseVolume, db, planRestore } from "./plans.ts";
 
-const volumes = [databaseVolume, "shop_uploads"];
 const migration = serviceKey("shop", "web-pre-start-1");
 const steps = 250;
 
@@ -40,10 +36,7 @@ class RestoreWorld {
   readonly #disk = new Disk();
   /** The ids of the plans that a user has seen. */
   readonly #confirmed = new Set<string>();
-  /** What the volumes had when the present restore began. */
-  #before = new Map<string, Files>();
-  /** The data that restores have replaced, and the time until which it must be in reach. */
-  readonly #owed = new Map<Files, number>();
+  readonly #oracle = new Oracle(this.#disk);
   /** The services that users want stopped. */
   #stopped = new Set<string>();
 
@@ -65,7 +58,7 @@ class RestoreWorld {
       if (context.chance(0.1)) this.#steer();
       if (context.chance(0.08)) this.#commands.add(this.#restore());
       if (context.chance(0.02)) this.#commands.add(this.#abort());
-      if (context.chance(0.1)) this.#backUp();
+      if (context.chance(0.1)) this.#oracle.checkBackups(this.#cluster.state);
       if (context.chance(0.3)) this.#expire();
       const command = context.pick([...this.#commands]);
       if (command && (context.chance(0.04) || command.next().done)) this.#commands.delete(command);
@@ -195,15 +188,6 @@ volumes: {data: {}, uploads: {}}`);
     return isOwn();
   }
 
-  #backUp(): void {
-    for (const volume of volumes) {
-      if (findRestoreOfData(this.#cluster.state, volume)) continue;
-      const before = this.#before.get(volume);
-      const isRestored = before !== undefined && before !== this.#disk.liveOf(volume);
-      check(!isRestored, `backups: ${volume} is backed up before its restore has ended`);
-    }
-  }
-
   /** Follows `ReplacedDataExpiry`. */
   #expire(): void {
     const { state, now } = this.#cluster;
@@ -211,32 +195,12 @@ volumes: {data: {}, uploads: {}}`);
       const isEarly = isSurplus(state, replaced);
       if ((replaced.untilMs > now && !isEarly) || isBeingBroughtBack(state, replaced)) continue;
       const files = this.#disk.keptOf(replaced);
-      if (isEarly && files) this.#owed.delete(files);
+      if (isEarly && files) this.#oracle.release(files);
       this.#disk.discard(replaced);
       const { id, volume, node } = replaced;
       this.#commit({ kind: "drop_replaced_data", id, volume, node, isDeleted: true });
       this.#context.count("replaced data deleted");
     }
-  }
-
-  /** Whatever a restore has replaced is either back, or another restore can bring it back. */
-  #checkReplacedData(): void {
-    const { state, now } = this.#cluster;
-    if (this.#isBegun) {
-      if (this.#before.size === 0)
-        this.#before = new Map(volumes.map((volume) => [volume, this.#disk.liveOf(volume)]));
-      return;
-    }
-    for (const files of this.#before.values()) this.#owed.set(files, now + keepMs);
-    this.#before.clear();
-    const live = volumes.map((volume) => this.#disk.liveOf(volume));
-    const kept = listReplacedData(state).map((replaced) => this.#disk.keptOf(replaced));
-    for (const [files, untilMs] of this.#owed)
-      check(
-        untilMs <= now || [...live, ...kept].includes(files),
-        "kept: replaced data is lost before its time",
-      );
-    check(!kept.includes(undefined), "kept: the state offers replaced data that is gone");
   }
 
   *#advance(isOwn: () => boolean, phase: RestorePhase): Generator<void, boolean> {
@@ -273,7 +237,7 @@ volumes: {data: {}, uploads: {}}`);
     const phase = command.kind === "record_restore" ? command.restore.phase : "";
     this.#context.trace.line(() => `${command.kind} ${phase}: ${outcome.kind}`);
     this.#cluster.state = state;
-    this.#checkReplacedData();
+    this.#oracle.checkReplacedData(state, this.#cluster.now);
     return outcome.kind !== "rejected";
   }
 
@@ -308,10 +272,6 @@ volumes: {data: {}, uploads: {}}`);
       this.#disk.liveOf(databaseVolume).schema = this.#versionOf(run.revision);
     }
   }
-}
-
-function check(condition: boolean, violation: string): void {
-  if (!condition) throw new Error(violation);
 }
 
 /** @throws if an invariant is violated. */

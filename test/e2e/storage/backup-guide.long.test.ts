@@ -78,7 +78,7 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
     repeatReadOnlyMs: 30_000,
     rules: [
       {
-        command: /^skein volume restore wiki_pages /,
+        command: /^skein volume restore wiki(?:_pages)? /,
         before: ["skein exec wiki/app sh -c 'echo mistake >/pages/start'"],
         after: ["skein exec wiki/app cat /pages/start | grep first"],
       },

@@ -62,6 +62,12 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
     await skein(`volume restore ${name} --from backup --replace`);
   }
   t.equal(await readRows(2), rows, "all kinds are restored in place");
+  await inTask(2, forEachMount("echo later > $d/rows"));
+  const { undo } = JSON.parse(await skein("volume restore shop --yes --json"));
+  t.equal(await readRows(2), rows, "also with one command");
+  await skein(`volume restore shop --yes --snapshot ${undo}`);
+  t.equal(await readRows(2), "later\n".repeat(5), "all kinds come back in an undo");
+  await inTask(2, forEachMount("echo $d > $d/rows"));
 
   await hosts.kill(2);
   rmSync(`${directory}/data`, { recursive: true });

@@ -90,8 +90,9 @@ t.test("one command restores an application", { skip, timeout }, async (t) => {
     for (const { image } of Object.values(project.services))
       buildImageAt(hosts.engineSocket(host), image, directory);
   const watch = new ClusterObserver(t, hosts, [1, 2, 3]);
+  let home = 1;
   const run = async (words: string) => {
-    const result = await hosts.skein(1, ...words.split(" "));
+    const result = await hosts.skein(home, ...words.split(" "));
     t.comment(`$ skein ${words}\n${result.stderr}`);
     return outputOf([words], result) + result.stderr;
   };
@@ -99,7 +100,7 @@ t.test("one command restores an application", { skip, timeout }, async (t) => {
     const script = `import urllib.request as r; print(r.urlopen("http://127.0.0.1${path}").read().decode())`;
     let body = "";
     await watch.until(`${namespace} answers ${path}`, 120_000, async () => {
-      const result = await hosts.skein(1, "exec", `${namespace}/web`, "python3", "-c", script);
+      const result = await hosts.skein(home, "exec", `${namespace}/web`, "python3", "-c", script);
       body = result.stdout;
       return result.status === 0;
     });
@@ -108,19 +109,21 @@ t.test("one command restores an application", { skip, timeout }, async (t) => {
   const albumOf = (names: readonly string[], cached = "") => [names, names, names, cached];
   const undo = (output: string) => run(`${output.match(/(?<=to undo this: skein ).*/)} --yes`);
 
-  await watch.startCluster({ members: [1], flags: ["--runtime=docker"] });
+  await watch.startCluster({ flags: ["--runtime=docker"] });
   // The cluster then outlives both other nodes.
   await run("voters 1");
-  await watch.joinCluster([1], [2, 3], { flags: ["--runtime=docker"] });
-  await run("node label m2 db=yes");
-  await run("node label m3 web=yes");
+  await watch.until("one node votes", 120_000, async () => (await watch.voters(1)) === 1);
+  home = await watch.leader(1);
+  const [dbHost = 0, webHost = 0] = [1, 2, 3].filter((host) => host !== home);
+  await run(`node label m${dbHost} db=yes`);
+  await run(`node label m${webHost} web=yes`);
   for (const name of ["repository", "thumbnails"]) mkdirSync(`${directory}/${name}`);
   writeFileSync(`${directory}/password`, "correct-horse", { mode: 0o600 });
   writeFileSync(`${directory}/compose.yaml`, JSON.stringify(project));
   await run(`up -f ${directory}/compose.yaml --sync ./thumbnails`);
   for (const name of ["a", "b"]) await request(`/add/${name}`);
   await watch.until("the folder has data", 120_000, async () =>
-    /thumbnails.* m3 /.test((await hosts.skein(1, "volume", "locations")).stdout),
+    /thumbnails.* ok /.test((await hosts.skein(home, "volume", "locations")).stdout),
   );
   await run(`secret set backup ${directory}/password`);
   await run(`backup --to ${directory}/repository --secret backup --cron @yearly`);
@@ -147,15 +150,15 @@ t.test("one command restores an application", { skip, timeout }, async (t) => {
   await run("ns rm staging --yes");
 
   for (const [host, label] of [
-    [3, "web"],
-    [2, "db"],
+    [webHost, "web"],
+    [dbHost, "db"],
   ] as const) {
     await hosts.kill(host);
     await watch.until(`m${host} has failed`, 180_000, async () =>
-      new RegExp(`m${host}.*failed`).test((await hosts.skein(1, "node", "ls")).stdout),
+      new RegExp(`m${host}.*failed`).test((await hosts.skein(home, "node", "ls")).stdout),
     );
     await run(`node rm --force m${host} --yes`);
-    await run(`node label m1 ${label}=yes`);
+    await run(`node label m${home} ${label}=yes`);
     await run("volume restore shop --yes");
     t.strictSame(await request("/list"), saved, `it returns after the loss of m${host}`);
   }

@@ -3,6 +3,7 @@ import type { BackupView } from "../../../src/api/contract/storage/volume-backup
 import { chooseProjectBackup } from "../../../src/features/backups/restore-plan/project-backup.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { StorageLocation } from "../../../src/model/state/index.ts";
+import { matchWhole } from "../../match-whole.ts";
 
 const members = ["db", "files"].map((volume) => ({ volume, replica: "1" }));
 const here = { slot: 1, nodeId: nodeId("a"), nodeName: "a", users: [], hasData: true };
@@ -36,8 +37,8 @@ t.test("the newest backup that has all volumes is chosen", async (t) => {
   t.strictSame(choose(both), ["db#2 files#2", ""]);
   t.strictSame(choose(both, { atMs: 1_000 }), ["db#1 files#1", ""]);
   t.strictSame(choose(both, { id: "files#1" }), ["db#1 files#1", ""]);
-  t.match(choose([...both, "db#3"]), ["db#2 files#2", /were skipped.*--snapshot db#3/]);
-  t.match(choose([...both, "db#3", "files#4"], { id: "db#3" }), [
+  matchWhole(t, choose([...both, "db#3"]), ["db#2 files#2", /were skipped.*--snapshot db#3/]);
+  matchWhole(t, choose([...both, "db#3", "files#4"], { id: "db#3" }), [
     "db#3 files#2",
     /different times/,
   ]);
@@ -45,9 +46,9 @@ t.test("the newest backup that has all volumes is chosen", async (t) => {
 
 t.test("a warning says when the volumes may not match", async (t) => {
   const earlier = ["db@10", "files@12", "db@20", "files@29"];
-  t.match(choose(earlier), ["db@20 files@29", /different times/]);
-  t.match(choose(earlier, { id: "db@10" }), ["db@10 files@12", /different times/]);
-  t.match(choose(["db#1", parse("files#1", { consistency: undefined })]), [
+  matchWhole(t, choose(earlier), ["db@20 files@29", /different times/]);
+  matchWhole(t, choose(earlier, { id: "db@10" }), ["db@10 files@12", /different times/]);
+  matchWhole(t, choose(["db#1", parse("files#1", { consistency: undefined })]), [
     /db/,
     /no common instant/,
   ]);
@@ -55,7 +56,7 @@ t.test("a warning says when the volumes may not match", async (t) => {
 
 t.test("a volume that is newer than the backup gets a later one only if it is lost", async (t) => {
   const all = ["db#1", "db#2", "files#2"];
-  t.match(choose(all, { id: "db#1" }), [/^db#1$/, /also of files/]);
+  matchWhole(t, choose(all, { id: "db#1" }), [/^db#1$/, /also of files/]);
   t.equal(choose(all, { id: "db#1" }, { lost: "node_removed" })[0], "db#1 files#2");
 });
 

@@ -174,5 +174,24 @@ t.test(
     }
     const copy = { params: { volume: "blog_data" }, body: { as: "shop_data" } };
     t.match(await arrange().request("beginRestore", copy), /^forbidden/, "the source is foreign");
+    for (const [from, as] of [
+      ["blog", undefined],
+      ["blog", "shop"],
+      ["shop", "blog"],
+    ] as const) {
+      const project = { params: { volume: from }, body: { scope: "project", as } } as const;
+      t.match(await arrange().request("beginRestore", project), /^forbidden/, `${from} as ${as}`);
+    }
+    const own = { params: { volume: "shop" }, body: { scope: "project" } } as const;
+    t.match(
+      await arrange()
+        .admin(record({ ...foreignClient, scope: "shop" }))
+        .request("beginRestore", own),
+      /^forbidden/,
+    );
+    const elsewhere = { ...own, body: { ...own.body, from: "/mnt/other" } };
+    t.match(await arrange().request("beginRestore", elsewhere), /Only an admin/);
+    const replaced = { params: { volume: "blog_data", id: "r" } };
+    t.match(await arrange().request("removeReplacedData", replaced), /^forbidden/);
   },
 );
