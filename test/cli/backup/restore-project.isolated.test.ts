@@ -103,6 +103,7 @@ t.test("a project is copied into another namespace, and stays as it is", async (
   starts.length = 0;
   for (const flags of [{ as: "shop" }, { node: "a" }])
     await t.rejects(restore("shop", { ...yes, ...flags }), { code: "invalid" });
+  await t.rejects(restore("shop", { ...yes, as: "new", snapshot: "0000beef" }), /no such backup/);
   await restore("shop", { ...yes, as: "staging" });
   t.strictSame([contentOf(), contentOf("staging")], [present, ["saved", "saved", ""]]);
   t.notOk(starts.some((start) => start.startsWith("shop/")));

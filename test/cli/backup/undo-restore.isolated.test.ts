@@ -38,7 +38,7 @@ t.test("the printed command undoes a restore, and that is undone in turn", async
   restic.on("snapshots", "exit 1");
   await t.rejects(restore("shop/", { snapshot }), /add --replace or --yes/);
   await t.rejects(
-    restore("shop/", { ...yes, snapshot, as: "copy" }),
+    restore("shop/", { ...yes, snapshot, node: "a" }),
     /only return to its own place/,
   );
   await restore("shop/", { ...yes, snapshot });

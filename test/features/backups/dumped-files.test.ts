@@ -1,5 +1,5 @@
 import t from "tap";
-import { listDumpedPaths } from "../../../src/features/backups/restore-plan/dumped-files.ts";
+import { listDumpedPaths } from "../../../src/features/backups/io/databases/dumped-files.ts";
 
 t.test("a restore skips only what is in the data directory, except for the dump", async (t) => {
   const names = ["base", "pg", "pg/PG_VERSION", "pg/base", "pg/base/PG_VERSION", "pg/odd*name"];

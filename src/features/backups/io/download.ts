@@ -5,8 +5,8 @@ import type { BackupView } from "../../../api/contract/storage/volume-backups.ts
 import { type Abortable, abortOnDispose } from "../../../lib/index.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
-import { listDumpedPaths, maxMarkerDepth } from "../restore-plan/dumped-files.ts";
 import type { BackupDeps } from "./backup-deps.ts";
+import { listDumpedPaths, maxMarkerDepth } from "./databases/dumped-files.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
 import { requireRoom, watchRoom } from "./restore-room.ts";
 import { hasManifest, readLayout } from "./snapshot-layout.ts";

@@ -1,6 +1,7 @@
 // Deploys the services of a project's copy, into which its backup is then restored.
 
 import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
+import { selectUntil } from "../../../../features/backups/order.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { followRollout } from "../../../rollout/follow.ts";
 import { CliError } from "../../../session/cli-error.ts";
@@ -9,21 +10,25 @@ import type { NamedData } from "../../../session/resolve-data.ts";
 import type { Session } from "../../../session/session.ts";
 import { fetchProjectBackups } from "./list-backups.ts";
 
-type Copy = { readonly project: NamedData; readonly to: string; readonly source: BackupSource };
+type Copy = {
+  readonly project: NamedData;
+  readonly to: string;
+  readonly source: BackupSource;
+  readonly wanted: { readonly id?: string | undefined; readonly atMs?: number | undefined };
+};
 
 /** Returns false, and does nothing, if the namespace has services already. */
 export async function deployCopy(session: Session, copy: Copy, { yes }: YesFlag): Promise<boolean> {
   const { client, signal, note } = session;
-  const { project, to, source } = copy;
+  const { project, to } = copy;
   const from = project.name;
   const deployed = await client.call("listServices", { query: { namespace: to }, signal });
   if (deployed.length > 0) return false;
-  if ((await fetchProjectBackups(session, project, source)).length === 0)
-    throw new CliError("not_found", `${from} has no backup. Take one: skein volume backup ${from}`);
+  await requireBackup(session, copy);
   const request = (more: { readonly dryRun: boolean; readonly version?: number }) =>
     client.call("promoteProject", {
       params: { namespace: from },
-      body: { to, isCopy: true, ...more },
+      body: { to, isWhole: true, isCopy: true, ...more },
       signal,
     });
   const plan = await request({ dryRun: true });
@@ -46,6 +51,18 @@ export async function deployCopy(session: Session, copy: Copy, { yes }: YesFlag)
   await followRollout(session, new Set(names), { namespace: to, isUpdate: true, changes, release });
   await excludeAnonymousVolumes(session, to);
   return true;
+}
+
+/** A mistyped id or time must not leave an empty copy behind. */
+async function requireBackup(session: Session, { project, source, wanted }: Copy): Promise<void> {
+  const all = await fetchProjectBackups(session, project, source);
+  const early = all.flatMap((backup) => selectUntil([backup], wanted.atMs));
+  if (early.some(({ id }) => (wanted.id ?? id).startsWith(id))) return;
+  const { name } = project;
+  throw new CliError(
+    "not_found",
+    `${name} has no such backup. See: skein volume snapshots ${name}/`,
+  );
 }
 
 /** They have no settings in a spec, so only an admin's rule keeps them out of the backups. */

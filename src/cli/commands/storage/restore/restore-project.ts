@@ -26,7 +26,9 @@ export async function restoreProject(
   if (mayContinue && (await restoreData(session, continued, flags))) return;
   const mayDeploy =
     as !== undefined && scope === "project" && (flags.node ?? flags.replica) === undefined;
-  const isNew = mayDeploy && (await deployCopy(session, { project: named, to: as, source }, flags));
+  const isNew =
+    mayDeploy &&
+    (await deployCopy(session, { project: named, to: as, source, wanted: choice }, flags));
   if (!(await restoreData(session, request, isNew ? { ...flags, yes: true } : flags)))
     throw new CliError("conflict", `${name} has just changed. Try again.`);
 }

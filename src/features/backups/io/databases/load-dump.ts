@@ -18,8 +18,8 @@ import { missingProgramStatus } from "../../../../model/state/backups/database-t
 import { perNodeSlot, statusOf, tasksOf } from "../../../../model/state/index.ts";
 import { findDatabases } from "../../../volumes/io/databases/find-database.ts";
 import { BackupError } from "../../errors.ts";
-import { markers, maxMarkerDepth, selectOutermost } from "../../restore-plan/dumped-files.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
+import { markers, maxMarkerDepth, selectOutermost } from "./dumped-files.ts";
 import { emptyDirectory, findScratchPath, listRoots, type Subject } from "./restore-files.ts";
 
 const probeBackoff = { initialMs: 250, maxMs: 2_000 };

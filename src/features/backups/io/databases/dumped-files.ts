@@ -1,8 +1,8 @@
 // Finds the files of a backup that its dump replaces, and that a restore therefore need not fetch.
 
 import { matchesGlob, posix } from "node:path";
-import type { Database } from "../../../model/state/backups/backup-status.ts";
-import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
+import type { Database } from "../../../../model/state/backups/backup-status.ts";
+import type { RestoredData } from "../../../../model/state/backups/restore-record.ts";
 
 /** The files that mark a server's data directory, or the directory of its log. */
 export const markers: Readonly<Record<Exclude<Database["type"], "sqlite">, readonly string[]>> = {
