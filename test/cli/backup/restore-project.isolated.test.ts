@@ -1,9 +1,9 @@
 // `skein volume restore` of a whole project, from the command to the files.
 
+import { rmSync } from "node:fs";
 import t from "tap";
 import { listSnapshots } from "../../../src/cli/commands/storage/replication/snapshots.ts";
 import { nodeId } from "../../../src/lib/index.ts";
-import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
 import { actingAfter, killedAfter, withDump } from "./restored-cluster.ts";
 import { shopNamed, startShop } from "./shop-with-uploads.ts";
@@ -148,13 +148,18 @@ t.test("an interrupted restore of a project is continued or aborted by its name"
 });
 
 t.test("a lost cache is given up, but other lost data without a backup is not", async (t) => {
-  const { restore, addBackup, world, context } = await startShop(t);
-  const lose = (name: string) =>
-    context.submit({ kind: "mark_storage", name, nodeId: nodeId("a"), isMissing: true }, options);
+  const { restore, addBackup, starts, context, directoryOf, output } = await startShop(t);
+  async function lose(name: string) {
+    rmSync(directoryOf(name), { recursive: true });
+    const loss = { kind: "mark_storage", name, nodeId: nodeId("a"), isMissing: true } as const;
+    await context.submit(loss, options);
+  }
   addBackup("shop_data", { rows: "saved" });
   await lose("shop_cache");
+  starts.length = 0;
   await restore("shop", yes);
-  t.notOk(locationsOfData(world.state, "shop_cache").some(({ lost }) => lost));
+  t.match(output.join(""), "emptied shop_cache");
+  t.ok(starts.includes("shop/cache redis:8 "));
   await lose("shop_uploads");
   await t.rejects(
     restore("shop", yes),
