@@ -1,7 +1,6 @@
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
-import { restoreProjectCommand } from "../../model/state/backups/restores.ts";
 
 type Removal = Pick<RouteResponse<"removeNode">, "storage" | "copies">;
 
@@ -18,14 +17,11 @@ export function describeStrandedData({
       (other) => other.backupAtMs && findProject(other.services) === project,
     );
     // Its services could not start on one of several volumes.
-    const command =
-      project && lost.length > 1
-        ? restoreProjectCommand(project)
-        : `skein volume restore ${name} --from backup`;
+    const subject = project && lost.length > 1 ? `${project}/` : `${name} --from backup`;
     const remedy =
       backupAtMs === undefined
         ? `To start empty: skein volume reset ${shellQuoteIfNeeded(name)}`
-        : `To use its backup of ${formatIsoTime(backupAtMs)}: ${command}`;
+        : `To use its backup of ${formatIsoTime(backupAtMs)}: skein volume restore ${subject}`;
     const otherwise = standbys
       ? `start on the standby on ${standbys.join(" or ")}, without the last writes. Unless that happens automatically: skein volume failover ${name}`
       : `wait until it is restored. ${remedy}`;
