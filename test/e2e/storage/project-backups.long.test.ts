@@ -44,8 +44,11 @@ t.test("each row in a backup of WordPress has its upload", { skip, timeout }, as
   const { directory, hosts } = cluster;
   await loadImages(cluster, ["blog"]);
   const stack = Stack.copy(t, cluster, "blog");
-  await stack.up();
+  await stack.skein("up", "db");
   const [dbHost] = await stack.findHosts("db");
+  await cluster.skein("node", "cordon", `m${dbHost}`);
+  await stack.skein("up");
+  await cluster.skein("node", "uncordon", `m${dbHost}`);
   const [webHost] = await stack.findHosts("wordpress");
   assert(dbHost && webHost && dbHost !== webHost, "the services are on two nodes");
   await stack.expectOutput(

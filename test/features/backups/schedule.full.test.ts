@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import t from "tap";
 import { isInstalled } from "../../../scripts/test-tools.ts";
+import { serveBackupParts } from "../../../src/features/backups/io/backup-sessions.ts";
 import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { parseKeep } from "../../../src/model/spec/storage/backup-keep.ts";
@@ -41,16 +42,18 @@ t.test(
       const find = store.find.bind(store);
       store.find = (...args) => find(...args).then((volume) => volume && { ...volume, mountpoint });
     }
+    const depsOf = ({ context, local, fillVolume }: typeof a) => ({
+      ...context,
+      local,
+      fillVolume,
+      voters: () => [],
+      expiryClock: trustClock(clock),
+      readSecret: async () => Buffer.from("password"),
+    });
     /** Each call is a restarted daemon. */
-    const on = ({ context, local, fillVolume }: typeof a) =>
-      new NodeBackups({
-        ...context,
-        local,
-        fillVolume,
-        voters: () => [],
-        expiryClock: trustClock(clock),
-        readSecret: async () => Buffer.from("password"),
-      });
+    const on = (node: typeof a) => new NodeBackups(depsOf(node));
+    for (const node of [a, b])
+      serveBackupParts(depsOf(node), async (reporting) => on(node).openPart(reporting));
     const options = { signal: new AbortController().signal, report: () => undefined };
     const statusOn = ({ id }: typeof a) =>
       volumeBackups(world.state).find(({ location }) => location.nodeId === id)?.status;
@@ -73,12 +76,14 @@ t.test(
     );
     t.equal(readdirSync(`${repository}/keys`).length, 1, "one node has created the repository");
     for (const hours of [0.1, 5, 1, 1]) await after(hours);
-    t.equal(await replicas(), "11112", "one backup covers all missed times");
+    t.equal(await replicas(), "11112222", "one backup covers all missed times");
     const last = await after(24);
-    t.equal(await replicas(), "1112", "each series keeps its last backups");
+    t.equal(await replicas(), "111222", "each series keeps its last backups");
     await after(0.25, [b]);
     t.strictSame(statusOn(b)?.prune, last?.prune, "one node prunes for all");
 
+    world.setMember("b", "failed");
+    settle();
     await a.local.markIncomplete("data");
     t.match(await after(1), { success: last?.success, failure: { error: /incomplete/ } });
     await a.local.markComplete("data");
@@ -100,7 +105,7 @@ t.test(
     renameSync(repository, `${repository}.gone`);
     mkdirSync(repository);
     t.match(await after(1), { failure: { error: /has disappeared.*--init/ } });
-    await on(a).backUp("data", { ...options, init: true });
+    await on(a).backUp("data", { ...options, init: true, node: a.id });
     t.equal(await replicas(), "1");
 
     const directory = (await a.store.find("data", options))?.mountpoint;
@@ -119,7 +124,7 @@ t.test(
     t.equal(files().length, 6, "nothing expires with `forever`");
 
     nowMs += 7 * 24 * hourMs;
-    await on(a).backUp("data", options);
+    await on(a).backUp("data", { ...options, node: a.id });
     for (const file of files()) rmSync(`${repository}/snapshots/${file}`);
     t.match(await after(0), { check: { error: /Backup \w+ has disappeared/ } });
   },
