@@ -124,7 +124,7 @@ export class ComposeDeployer implements DirectDeployer {
           "x-healthcheck": { http: ":80/ready", ...check },
         },
         db: {
-          ...service(db),
+          ...service(db, volume === "data" ? {} : { labels: ["skein.leave-data=compose_data"] }),
           ports: [`${databasePort}:5432`],
           volumes: [`${volume}:/pg`],
           "x-healthcheck": { tcp: ":5432", ...check },

@@ -43,6 +43,8 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
   await t.test("out of an anonymous volume, while the database keeps running", async (t) => {
     t.match(await deploy("shop", "data:/var/lib/postgresql/data"), { status: 0 });
     await fill();
+    // With a file in the volume, only the check of the database finds the fault.
+    await inside("touch /var/lib/postgresql/data/note");
     const before = await listContainers();
     const refused = await deploy("shop", "data:/var/lib/postgresql");
     t.match(refused, { status: 1, output: /its files are in .* of the anonymous volume/ });
@@ -52,6 +54,7 @@ t.test("the command of a refusal moves a database's files", { skip, timeout }, a
       const { output } = await cluster.type("skein status", {});
       return /the check of its files\s+refused it/.test(output);
     });
+    await inside("rm /var/lib/postgresql/data/note");
     await move(refused.output, "shop");
     t.match(await deploy("shop", "data:/var/lib/postgresql"), { status: 0 });
     t.match(await inside(`cat ${data}/rows`), "kept");

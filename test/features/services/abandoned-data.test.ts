@@ -120,10 +120,18 @@ t.test("after down, a service that returns is no predecessor of a new one", asyn
   matchWhole(t, await project.up({ first: app("one:/data"), second: app("two:/data") }), silent);
 });
 
+t.test("storage is not taken for data because a one-off job has mounted it", async (t) => {
+  const project = await arrange(t, app("one:/data"));
+  const job = { ...app("two:/data"), deploy: { mode: "replicated-job" } };
+  await project.up({ first: app("one:/data"), job });
+  t.match((await project.up({ first: app("two:/data") })).refusal, refused);
+});
+
 t.test("a database's other mounts do not stand in for that of its files", async (t) => {
   const mysql = (...volumes: readonly string[]) => ({ image: "mysql:8.4", volumes });
   const project = await arrange(t, mysql("one:/var/lib/mysql", "two:/dumps"));
   project.write("first", "/dumps", "dump");
+  project.write("first", "/anonymous", "settings");
   t.match((await project.up({ first: mysql("two:/dumps") })).refusal, "which it does not mount");
   t.match(await project.up({ first: mysql("one:/var/lib/mysql") }), warned);
 });

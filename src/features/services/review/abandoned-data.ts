@@ -9,6 +9,7 @@ import { claimSpecsOf } from "../../../model/state/claims/claim-mounts.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import {
   type ClusterState,
+  findLocation,
   replicaStorage,
   type StorageLocation,
   type StorageMount,
@@ -26,14 +27,12 @@ import {
   selectInheritedUses,
 } from "../../../model/state/volumes/storage-uses.ts";
 import { type Abandoned, describeRefusal, describeWarning } from "./describe-abandoned-data.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, toWarnings } from "./finding.ts";
 import { isRollback, type ProposedChange } from "./proposed-change.ts";
 
-/** Returns, for each node that responds, which of these volumes and host paths have files there. */
-export type FindFiles = (
-  sources: readonly string[],
-  options: Abortable,
-) => Promise<ReadonlyMap<NodeId, readonly string[]>>;
+/** For each node that responds, those of some volumes and host paths that have files there. */
+type Files = ReadonlyMap<NodeId, readonly string[]>;
+export type FindFiles = (sources: readonly string[], options: Abortable) => Promise<Files>;
 
 export async function reviewAbandonedData(
   change: ProposedChange,
@@ -51,22 +50,32 @@ export async function reviewAbandonedData(
     return uses.flatMap((use) => findAbandoned(change, spec, use) ?? []);
   });
   const refusable = candidates.filter((each) => mayRefuse(change, each));
-  const sources = refusable.flatMap(({ source, mount }) => [
-    source,
-    ...(mount ? [mount.name] : []),
-  ]);
-  const files = sources.length > 0 ? await findFiles(sources, options) : undefined;
-  return candidates.flatMap((each): Finding[] => {
-    const warning = { kind: "warning", message: describeWarning(before, each) } as const;
-    if (files === undefined || !refusable.includes(each)) return [warning];
+  const sources = refusable.flatMap(({ source, mount }) => [source, mount?.name ?? source]);
+  const files: Files = sources.length > 0 ? await findFiles(sources, options) : new Map();
+  return candidates.flatMap((each): readonly Finding[] => {
     const { use, source, location, mount } = each;
-    const isGone = files.get(location.nodeId)?.includes(source) === false;
-    // The files of a pool are outside the engine.
-    if (isGone && groupOfVolume(before, use.name) === undefined) return [];
-    if (mount && files.values().some((names) => names.includes(mount.name))) return [warning];
+    const others = mount ? listData(before, mount.name) : [];
+    // A folder that a deploy uses in place is adopted whether or not it has files.
+    const wasUsed = others.some(({ users }) => mount?.kind !== "path" || users.length > 0);
+    const warnings = wasUsed ? [] : toWarnings([describeWarning(before, each)]);
+    if (!refusable.includes(each)) return warnings;
+    if (!hasFiles(before, files, { ...use, source }, location)) return [];
+    if (mount && files.values().some((names) => names.includes(mount.name))) return warnings;
+    if (mount && others.some((other) => hasFiles(before, files, mount, other))) return [];
     const message = describeRefusal(before, each);
     return [{ kind: "error", code: "conflict", message, isFinal: true }];
   });
+}
+
+/** The record counts where no node can tell, as for a pool, whose files are outside the engine. */
+function hasFiles(
+  state: ClusterState,
+  files: Files,
+  { name, source = name }: { readonly name: string; readonly source?: string },
+  { nodeId, lost }: StorageLocation,
+): boolean {
+  if (lost || source.includes("{{") || groupOfVolume(state, name) !== undefined) return true;
+  return files.get(nodeId)?.includes(source) ?? true;
 }
 
 /** The uses of the services that were removed, or that the deploy lacks. */
@@ -78,7 +87,7 @@ function listAbsentUses({ before, services, specs }: ProposedChange): readonly S
   return [...ofDeployed, ...listFormerUses(before)];
 }
 
-/** Undefined if, by the records, the service keeps the data of this use or gets other data. */
+/** Undefined if a use has no data, or the service keeps it, or may leave it. */
 function findAbandoned(
   change: ProposedChange,
   spec: ServiceSpec,
@@ -96,7 +105,8 @@ function findAbandoned(
   if (specs.flatMap(listLeftData).includes(source)) return undefined;
 
   const { isReplaced, mount: next } = findReplacement(after, spec, use);
-  if (next !== undefined && hasData(before, next)) return undefined;
+  const own = next && findLocation(before, next)?.imageVolumes;
+  if (own?.some(({ target }) => target === use.target)) return undefined;
   const mount = next?.kind === "image" ? undefined : next;
   const isRemovedNow = before.services.has(use.service) && !after.services.has(use.service);
   const isRelated = use.service === serviceKeyOf(spec) || isRemovedNow || anonymous !== undefined;
@@ -113,14 +123,6 @@ function isKept(state: ClusterState, spec: ServiceSpec, use: StorageUse): boolea
   return state.services
     .entries()
     .some(([key, { spec }]) => key !== use.service && runsSameProgram(spec, use) && isUser(spec));
-}
-
-function hasData(state: ClusterState, { name, kind }: StorageMount): boolean {
-  return listData(state, name).some(({ users, imageVolumes }) => {
-    if (kind === "image") return imageVolumes?.some(({ isDetached }) => !isDetached);
-    // A folder that a deploy uses in place is adopted whether or not it has files.
-    return kind !== "path" || users.length > 0;
-  });
 }
 
 /** Whether the harm is certain, once the nodes have found files only in the old storage. */
