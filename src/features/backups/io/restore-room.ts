@@ -43,9 +43,18 @@ export async function requireRoom(deps: BackupDeps, download: Download, options:
   const isCopied = !volume.startsWith("/") && !isPooled && !(await canLink(directory, root));
   const neededForCopy = isCopied ? Math.max(0, needed - (keepsFiles ? 0 : allocated)) : 0;
   const isOneDisk = (await stat(directory)).dev === (await stat(root)).dev;
-  const offer = keepsFiles && !isPooled ? deleteFirstOffer : "";
+  const offer = describeKeptCopy(deps, volume) + (keepsFiles && !isPooled ? deleteFirstOffer : "");
   await requireSpace(deps, directory, needed + (isOneDisk ? neededForCopy : 0), offer);
   if (neededForCopy > 0) await requireSpace(deps, root, neededForCopy, offer);
+}
+
+/** Names no other volume, which may be of a namespace that the caller cannot see. */
+function describeKeptCopy({ state, local }: BackupDeps, volume: string): string {
+  const kept = listReplacedData(state.get()).find(
+    (replaced) => replaced.volume === volume && replaced.node === local.node && !replaced.group,
+  );
+  if (kept === undefined) return "";
+  return ` To delete what an earlier restore has kept: skein volume snapshot ${shellQuoteIfNeeded(volume)} --rm ${kept.id}`;
 }
 
 /** Checks for room in the place of the present data. */
@@ -107,24 +116,13 @@ export async function isLowOnSpace(path: string): Promise<boolean> {
   return free < reserve;
 }
 
-async function requireSpace(
-  { local, state }: BackupDeps,
-  directory: string,
-  bytes: number,
-  offer = "",
-) {
+async function requireSpace({ local }: BackupDeps, directory: string, bytes: number, offer = "") {
   const { free, reserve } = await readSpace(directory);
   if (free >= bytes + reserve) return;
   const amount = bytes > 0 ? formatBytes(bytes) : "more";
-  const kept = listReplacedData(state.get()).find(
-    ({ node, group }) => node === local.node && !group,
-  );
-  const example = kept
-    ? `, such as the data that an earlier restore has kept: skein volume snapshot ${shellQuoteIfNeeded(kept.volume)} --rm ${kept.id}`
-    : ".";
   throw new BackupError(
     "conflict",
-    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space${example}${offer}`,
+    `The restore needs ${amount} in ${directory} on ${local.node}, where ${formatBytes(free)} is free, and ${formatBytes(reserve)} must stay free for running services. Free some space.${offer}`,
   );
 }
 
