@@ -167,7 +167,7 @@ t.test("each row in a backup of WordPress has its upload", { skip, timeout }, as
   await hosts.kill(webHost);
   const partial = await hosts.skein(dbHost, "volume", "backup", "blog/");
   t.match(partial, {
-    status: 1,
+    status: 7,
     stdout: `backed up ${database} from m${dbHost}`,
     stderr: /the backup is partial, since it lacks .*uploads/,
   });
