@@ -13,7 +13,8 @@ import { web } from "../../scheduler/fake-cluster.ts";
 import { trustClock } from "../../trusted-clock.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 
-const [hourMs, timeout] = [3_600_000, 600_000];
+// restic retries for minutes at each check of the damaged repository.
+const [hourMs, timeout] = [3_600_000, 1_500_000];
 t.setTimeout(timeout);
 
 t.test(
