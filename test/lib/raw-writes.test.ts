@@ -36,7 +36,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
     "synced before its rename, and repeated after a crash",
   ],
   "src/features/backups/io/databases/kept-files.ts": [
-    2,
+    3,
     "followed by a sync of the file system, or before it is deleted",
   ],
   "src/agent/runtime/io/cgroup-pauses.ts": [

@@ -1,6 +1,15 @@
 // The files that a restore replaces, from the moment that it keeps them until they are back.
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import t, { type Test } from "tap";
 import { keepFiles, revertFiles } from "../../../src/features/backups/io/databases/kept-files.ts";
 import type { RestoredData } from "../../../src/model/state/backups/restore-record.ts";
@@ -74,4 +83,15 @@ t.test("the files of a pool are left to its snapshot", async (t) => {
   t.strictSame(readdirSync(root).sort(), ["host", "volume"]);
   a.store.find = () => Promise.reject(new Error("the pool is not mounted"));
   await t.resolves(revert(), "they need not be in reach");
+});
+
+t.test("a directory that comes back inherits no setgid bit", async (t) => {
+  const { stepsOf, mountpoint, root } = await arrange(t);
+  mkdirSync(`${mountpoint}/sub`, { mode: 0o700 });
+  for (const path of [root, mountpoint]) chmodSync(path, 0o2750);
+  const { keep, revert } = stepsOf({ volume: "data", hadData: true });
+  await keep();
+  await revert();
+  const modes = [mountpoint, `${mountpoint}/sub`].map((path) => statSync(path).mode & 0o7777);
+  t.strictSame(modes, [0o2750, 0o700]);
 });

@@ -4,7 +4,7 @@
 // No service may start while a kept file is also in its volume, since a write would change both.
 
 import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { chmod, mkdir, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Abortable } from "../../../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../../../lib/io/atomic-file.ts";
@@ -167,8 +167,14 @@ async function linkTree(
   { signal }: Abortable,
 ): Promise<void> {
   const target = existsSync(to) ? to : dirname(to);
-  const isLinked = await canLink(statSync(from).isDirectory() ? from : dirname(from), target);
+  const isDirectory = statSync(from).isDirectory();
+  const isLinked = await canLink(isDirectory ? from : dirname(from), target);
   if (target !== to && !isLinked) await requireRoomForCopy(deps, { from, to: target }, { signal });
+  if (isDirectory) {
+    await mkdir(to, { recursive: true });
+    // Directories would inherit, and keep, a setgid bit.
+    await chmod(to, 0o700);
+  }
   const method = isLinked ? "--link" : "--reflink=auto";
   await runProgram(["cp", "--archive", "--no-target-directory", method, from, to], { signal });
   await runProgram(["sync", "-f", to], { signal });
