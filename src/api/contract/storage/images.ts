@@ -74,6 +74,11 @@ const contentAddressedImage = image.refine(
   "must end in @content: and a fingerprint",
 );
 
+const deployedImageSchema = z.object({
+  image: z.string(),
+  platformImages: z.record(z.string(), z.string()).optional(),
+});
+
 export const routes = {
   listImages: {
     method: "GET",
@@ -104,11 +109,15 @@ export const routes = {
       image: contentAddressedImage,
       /** How long ago the build last ran. */
       ageMs: z.int().nonnegative(),
+      /** Ignored. The CLI of 0.6 sends it. */
+      commit: z.object({ id: z.string(), committedAtMs: z.number() }).optional(),
       dryRun: z.boolean(),
     }),
     response: z.object({
       /** The deployed image of the same name that was built last, if that was after this build. */
-      newer: z.object({ image: z.string(), ageMs: z.number() }).nullable(),
+      newer: deployedImageSchema.extend({ ageMs: z.number() }).nullable(),
+      /** Always empty. The CLI of 0.6 requires it. */
+      commits: z.array(deployedImageSchema),
     }),
   },
   offerImage: {

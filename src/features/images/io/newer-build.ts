@@ -6,7 +6,7 @@
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import { listVariants } from "../../../model/spec/images/platform-images.ts";
+import { type ContainerImage, listVariants } from "../../../model/spec/images/platform-images.ts";
 import {
   containersOf,
   isPinned,
@@ -31,8 +31,8 @@ export async function compareBuild(
   const { state, ledger, clock } = deps;
   if (!dryRun) ledger.recordBuild(image, clock.now() - ageMs);
   // Nothing is newer than a build that has just run.
-  if (ageMs === 0) return { newer: null };
-  const others = new Map<string, Service>();
+  if (ageMs === 0) return { newer: null, commits: [] };
+  const others = new Map<string, { service: Service; container: ContainerImage }>();
   for (const service of state.get().services.values()) {
     const { spec } = service;
     // A one-off job may try an image that nobody has chosen to deploy.
@@ -41,17 +41,19 @@ export async function compareBuild(
       const hasSameName =
         isPinned(container.image) && withoutPin(container.image) === withoutPin(image);
       if (hasSameName && !listVariants(container).includes(image))
-        others.getOrInsert(container.image, service);
+        others.getOrInsert(container.image, { service, container });
     }
   }
   let newer: Comparison["newer"] = null;
-  for (const [deployed, service] of others) {
-    const buildAgeMs = await findBuildAge(deps, deployed, options);
-    const deployedAgeMs = buildAgeMs ?? findDeployAge(service, deployed, clock.now());
+  for (const { service, container } of others.values()) {
+    const { platformImages } = container;
+    const deployed = { image: container.image, ...(platformImages && { platformImages }) };
+    const buildAgeMs = await findBuildAge(deps, container.image, options);
+    const deployedAgeMs = buildAgeMs ?? findDeployAge(service, container.image, clock.now());
     if (deployedAgeMs !== undefined && deployedAgeMs < (newer?.ageMs ?? ageMs))
-      newer = { image: deployed, ageMs: deployedAgeMs };
+      newer = { ...deployed, ageMs: deployedAgeMs };
   }
-  return { newer };
+  return { newer, commits: [] };
 }
 
 /** Asks every node, since each client may have connected to another. */
