@@ -87,9 +87,11 @@ export class LocalParty implements PauseParty, AsyncDisposable {
 
   async #captureAndResume(options: Abortable): Promise<string | undefined> {
     const { clock, logger } = this.#deps;
-    if (this.#pause?.isHeld() === false) return this.#describeTooSlow();
+    await using pause = this.#pause;
+    this.#pause = undefined;
+    if (pause?.isHeld() === false) return this.#describeTooSlow();
     const changed = await findFirst(this.#copiers, (copier) => copier.capture(options));
-    const isHeld = this.#pause?.isHeld() !== false;
+    const isHeld = pause?.isHeld() !== false;
     const pauseMs = Math.round(clock.monotonic() - this.#startMs);
     logger.info({ pauseMs, isHeld }, "copied in a pause");
     if (!isHeld) return this.#describeTooSlow();
