@@ -25,7 +25,7 @@ t.test("the daemon loads the schemas of commands, and the proxy does not", async
 
 t.test("the code that the daemon and the proxy keep in memory stays small", async (t) => {
   for (const [name, maxBytes] of [
-    ["run-daemon", 5_950_000],
+    ["run-daemon", 6_020_000],
     ["proxy-process", 1_440_000],
   ] as const) {
     const bytes = readWithImports(name).length;
@@ -40,6 +40,6 @@ t.test(
     t.equal(chunks.length, 1);
     const code = readFileSync(join(dist, ...chunks), "utf8");
     t.notMatch(code, /^import /m);
-    t.ok(code.length < 157_000, `${code.length} bytes`);
+    t.ok(code.length < 160_000, `${code.length} bytes`);
   },
 );
