@@ -349,9 +349,9 @@ t.test("a rollback asks before a service leaves storage that it has written to",
   const message = /shop\/web leaves behind what it has written to \/data. .* \/srv\/new on n1/;
   await t.rejects(rollBack(), { code: "usage", message });
   const params = { namespace: "shop", name: "web" };
-  const alone = run(
-    async ({ client }) => void (await client.call("rollBackService", { params, body: {} })),
-  );
+  const alone = run(async ({ client, signal }) => {
+    await client.call("rollBackService", { params, body: {}, signal });
+  });
   await t.rejects(alone, { reason: "rollback_unconfirmed", message });
   t.equal(imagesIn("shop"), "web:2");
   await rollBack({ yes: true });

@@ -81,7 +81,11 @@ t.test("each row in a backup of WordPress has its upload", { skip, timeout }, as
   const readTurns = () => Number(readFileSync(join(directory, "turns"), "utf8"));
   const awaitTurns = (count: number) => {
     const target = readTurns() + count;
-    return until("the client has made more uploads", () => readTurns() >= target);
+    const ended = load.then((output) => assert(false, `the client has ended: ${output}`));
+    return Promise.race([
+      ended,
+      until("the client has made more uploads", () => readTurns() >= target),
+    ]);
   };
   const restic = (...args: readonly string[]) =>
     cluster.run(

@@ -249,7 +249,10 @@ t.test(
       nowMs: 1,
     });
     t.match(describeOutcome(stored, { kind: "remove_value", value }), /in use by shop\/web/);
-    t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
+    const withoutRule = applyAll([put()], stored);
+    t.equal(withoutRule.values?.size, 1, "the release may go back to the rule");
+    const removal = { kind: "remove_namespace", namespace: "shop" } as const;
+    t.equal(applyAll([removal], withoutRule).values, undefined, "it is removed with the project");
     const own = certificate(desiredCertificates(stored).get(host)?.source, 40 * dayMs);
     const state = applyAll([putHost(host, { certificate: own })], stored);
     t.strictSame(certificateWarnings(state, 9 * dayMs), []);

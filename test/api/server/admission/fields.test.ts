@@ -211,8 +211,11 @@ function specsFor(probe: Probes<ServiceSpec>[string], names: Names): ServiceSpec
 /** Matched against `ROUTE PART.PATH`. The first match wins. */
 const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/\.namespace$|^promote(?:Service|Project) body\.to$/, ({ namespace }) => namespace],
-  [/\.volume$|(?:Backup|Restore) body\.as$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
-  [/Value params\.name$/, ({ secret }) => secret],
+  [
+    /(?<!\.saved)\.volume$|(?:Backup|Restore) body\.as$|(?:Owner|Storage) body\.name$/,
+    (names) => names.volume,
+  ],
+  [/Value params\.name$|\.secrets\.name$/, ({ secret }) => secret],
   [/^renewCertificate body\.host$/, ({ host }) => host],
   [/^(?:logs|accessLogs) query\.object$/, ({ service }) => service],
   [/^figureHistory query\.object$/, ({ service }) => `service/${service}`],
@@ -229,6 +232,8 @@ const otherFields = {
     /^whatIf body\.takeover\.adoptions\.|(?:VolumeBackups?|Restore(?:Step)?) body\.(?:from|secret|credentials)$/,
   "selects among the backups of a checked volume":
     /(?:VolumeBackup|Restore) body\.(?:id|replica|lineage|snapshots\.id|kept\.group)$/,
+  "selects among the data of a checked restore or project":
+    /^advanceRestore body\.saved\.|^beginRestore body\.confirmedIds$|^removeReplacedData params\.id$/,
   "names a node": /\.(?:node|kill|remove|drain|resume)$|(?:Volume|Storage) body\.(?:to|from)$/,
   "is content, or its digest": /\.(?:digests?|diffId|commit|commit\.id|data|labels|platform)$/,
   "is sent to a registry with the caller's own login": /^checkLogin |^isImageServed query\.image$/,
