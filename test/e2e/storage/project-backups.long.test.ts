@@ -32,7 +32,7 @@ function loadScript(nonce: string, directory: string): string {
   const media = `curl -b jar --connect-to ::${m1}: -H 'X-WP-Nonce: ${nonce}' '${site}/?rest_route=/wp/v2/media'`;
   return `ids=(); n=0
     until [ -e ${directory}/stop ]; do
-      n=$((n + 1)); echo $n >upload.txt
+      n=$((n + 1)); echo "knit row $n" >upload.txt
       ids[n]=$(${media} -F "file=@upload.txt;filename=upload-$n.txt" | grep -o '^{"id":[0-9]*' | cut -d: -f2)
       [ $n -le 5 ] || ${media}"/\${ids[n - 5]}&force=true" -X DELETE >/dev/null
       echo $n >${directory}/turns
@@ -124,9 +124,14 @@ t.test("each row in a backup of WordPress has its upload", { skip, timeout }, as
     return rows.trim().split("\n");
   };
   const backUp = async () => {
-    const { backups }: { backups: BackupView[] } = JSON.parse(
-      await stack.skein("volume", "backup", "./uploads", "--json"),
+    const { status, stdout, stderr } = await stack.trySkein(
+      "volume",
+      "backup",
+      "./uploads",
+      "--json",
     );
+    assert(status === 0, stderr);
+    const { backups }: { backups: BackupView[] } = JSON.parse(stdout);
     const [uploads] = backups;
     const db = backups.find(({ volume }) => volume === database);
     assert(uploads && db, "the backup has the whole project");

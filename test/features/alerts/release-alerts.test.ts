@@ -118,10 +118,7 @@ t.test("status, history and events blame only the service that failed", async (t
     )?.failedService;
     return [describeHaltedRollout(key, service, shop.state), blamed];
   };
-  t.strictSame(describe("web"), [
-    "the update was rolled back: the new version failed",
-    undefined,
-  ]);
+  t.strictSame(describe("web"), ["the update was rolled back: the new version failed", undefined]);
   t.strictSame(describe("worker"), [
     "the update was rolled back with its release: web failed",
     "web",
