@@ -17,6 +17,7 @@ import {
 import type { SettingValues } from "../../../model/state/automation/setting-names.ts";
 import { exportInventory } from "../../../model/state/automation/source-drift.ts";
 import { namespaceOfSource } from "../../../model/state/automation/source-grant.ts";
+import { withReturnedServices } from "../../../model/state/automation/source-returned.ts";
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 
@@ -92,10 +93,10 @@ function exportSourceStatus(state: ClusterState, name: string) {
   const source = findAutomation(state, "source", name);
   if (source === undefined) return undefined;
   const { inventory, history } = source.status ?? {};
-  return {
-    inventory: inventory && exportInventory(state, namespaceOfSource(source), inventory),
-    history,
-  };
+  const namespace = namespaceOfSource(source);
+  // Only the releases know of these services, and a backup has none.
+  const whole = inventory && withReturnedServices(state, { name, namespace }, inventory);
+  return { inventory: whole && exportInventory(state, namespace, whole), history };
 }
 
 function suspend(record: AutomationContent): AutomationContent {

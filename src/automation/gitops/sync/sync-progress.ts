@@ -25,6 +25,7 @@ import {
 } from "../../../model/state/automation/source-inventory.ts";
 import { findOtherManager } from "../../../model/state/automation/source-overlap.ts";
 import type { Source } from "../../../model/state/automation/source-phase.ts";
+import { withReturnedServices } from "../../../model/state/automation/source-returned.ts";
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 import { objectKey } from "../../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -65,13 +66,20 @@ export class SyncProgress {
     this.#signal = signal;
     this.source = requireSource(this.state, request.source.name);
     this.#saved = request.inventory ?? emptyInventory;
-    const { resources, images } = settleInventory(this.state, request.namespace, this.#saved);
-    this.#entries = new Map(resources.map((each) => [formatResource(each), each]));
-    this.images = images;
     this.#withheld = findWithheldResources(this.state, request.namespace, this.#saved);
     // A restored source does not know its commit, and goes by what has changed.
     const { commit } = request.rendered;
     this.#isNewCommit = commit !== (this.source.status?.synced?.commit ?? commit);
+    const settled = settleInventory(this.state, request.namespace, this.#saved);
+    const owner = { name: this.source.name, namespace: request.namespace };
+    // A rollback stays until a new commit, or until a user asks for a sync.
+    const endsRollback =
+      commit !== this.source.status?.synced?.commit || request.corrects === "all";
+    const { resources, images } = endsRollback
+      ? withReturnedServices(this.state, owner, settled)
+      : settled;
+    this.#entries = new Map(resources.map((each) => [formatResource(each), each]));
+    this.images = images;
   }
 
   get state(): ClusterState {

@@ -31,7 +31,7 @@ import { isRunningMigration } from "../../../model/state/releases/redeploys.ts";
 import { type Prepared, type RenderedCompose, sealedSuffix } from "../render/rendered.ts";
 import { findObstacles } from "./predecessors.ts";
 import type { Desired, SyncProgress } from "./sync-progress.ts";
-import { listReturnedServices, listUndoneServices } from "./undone-services.ts";
+import { listUndoneServices } from "./undone-services.ts";
 
 type ServiceSync = Pick<DeployContext, "client" | "signal"> & {
   readonly progress: SyncProgress;
@@ -270,10 +270,7 @@ async function applyServices(
   const { client, progress, namespace, signal, isDryRun } = sync;
   const writes = prepared.filter((each) => progress.needsWrite(each));
   if (writes.length === 0) return { writes, removed: [], changes: [], notices: [] };
-  const removed = [
-    ...predecessors.filter((old) => progress.isStillRemovable(old)),
-    ...listReturnedServices(progress, namespace, prepared),
-  ];
+  const removed = predecessors.filter((old) => progress.isStillRemovable(old));
   // Correcting a replica count must not repeat a migration that has failed.
   const mayMigrate = writes.some((each) => progress.isChanged(each) || !progress.findLive(each));
   const body = {

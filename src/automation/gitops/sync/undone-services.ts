@@ -2,14 +2,8 @@
 
 import { awaitedJobsOf, unmountedSecretsOf } from "../../../model/spec/index.ts";
 import { classifyDrift, wasSavedRolledBack } from "../../../model/state/automation/source-drift.ts";
-import {
-  composeKind,
-  type ResourceName,
-} from "../../../model/state/automation/source-inventory.ts";
-import { findOtherManager } from "../../../model/state/automation/source-overlap.ts";
+import { composeKind } from "../../../model/state/automation/source-inventory.ts";
 import { findStoredValue, lastVersion, serviceKeyOf } from "../../../model/state/index.ts";
-import { objectKey } from "../../../model/state/objects/stored-object.ts";
-import { releasesOf } from "../../../model/state/releases/release.ts";
 import { findLastDeploy } from "../../../model/state/releases/undone-releases.ts";
 import type { RenderedCompose } from "../render/rendered.ts";
 import type { Desired, SyncProgress } from "./sync-progress.ts";
@@ -49,30 +43,6 @@ export function listUndoneServices(
   return declared.filter(
     (each) => undone.has(each) || (awaited.has(each.name) && isRolledBack(each)),
   );
-}
-
-/** The services that the source has pruned, and that a user's rollback has brought back since. */
-export function listReturnedServices(
-  progress: SyncProgress,
-  namespace: string,
-  written: readonly ResourceName[],
-): readonly ResourceName[] {
-  const { state, source } = progress;
-  const history = releasesOf(state, namespace);
-  const pruned = history
-    .filter(({ by }) => source.spec.prunes && by?.source?.name === source.name)
-    .flatMap(({ formerMembers = [] }) => formerMembers.filter(({ isRemoved }) => isRemoved));
-  const resources = [...new Set(pruned.map(({ name }) => name))].map((name) => ({
-    kind: composeKind,
-    name,
-  }));
-  return resources.filter((resource) => {
-    const isDeclared = written.some(({ name }) => name === resource.name);
-    if (isDeclared || progress.entryOf(resource).applied !== undefined) return false;
-    if (findOtherManager(state, source.name, objectKey({ ...resource, namespace }))) return false;
-    const createdAtMs = progress.findLive(resource)?.createdAtMs;
-    return history.some(({ cause, atMs }) => cause === "rollback" && atMs === createdAtMs);
-  });
 }
 
 /** Whether a service went back with its project, or has not completed a release that failed. */

@@ -1,4 +1,4 @@
-// The secret of a certificate changes with its deploy, although no spec names its version.
+// The three rules of a deploy, for sequences that few seeds draw.
 
 import t from "tap";
 import { seededRandom } from "../../src/lib/index.ts";
@@ -16,19 +16,44 @@ const summer: Version = { ...spring, certificate: "summer" };
 const deploy = (version: Version): Step => ({ kind: "deploy", version, user: "ann" });
 const failing = withFault(summer, "api crashes");
 
+const withoutApi: Version = { ...spring, api: undefined };
+const rollback: Step = { kind: "rollback", user: "bob", distance: 0 };
+
 const sequences: Record<string, readonly Step[]> = {
-  "a failure": [deploy(spring), deploy(failing), { kind: "restore" }, deploy(spring)],
-  "the repair of a failure": [deploy(spring), deploy(failing), deploy({ ...summer, api: 2 })],
-  "a rollback": [
+  "a certificate follows a failure": [
+    deploy(spring),
+    deploy(failing),
+    { kind: "restore" },
+    deploy(spring),
+  ],
+  "a certificate follows the repair of a failure": [
+    deploy(spring),
+    deploy(failing),
+    deploy({ ...summer, api: 2 }),
+  ],
+  "a certificate follows a rollback": [
     deploy(spring),
     deploy({ ...summer, api: 2 }),
-    { kind: "rollback", user: "bob", distance: 0 },
+    rollback,
     deploy(spring),
+  ],
+  "a service that a rollback returned goes again": [
+    deploy(spring),
+    deploy(withoutApi),
+    rollback,
+    deploy(withoutApi),
+  ],
+  "it also goes after a restore": [
+    deploy(spring),
+    deploy({ ...withoutApi, release: 2 }),
+    rollback,
+    { kind: "restore" },
+    deploy({ ...withoutApi, release: 2 }),
   ],
 };
 for (const way of ways.filter(({ hasReleases }) => hasReleases))
   for (const [name, steps] of Object.entries(sequences))
-    t.test(`by ${way.name}, a certificate follows ${name}`, async (t) => {
+    t.test(`by ${way.name}, ${name}`, async (t) => {
       t.equal((await findViolation({ way, steps }))?.message, undefined);
     });
 
