@@ -35,3 +35,9 @@ t.test("one that stays down, or whose file asks for a pause, stays paused", asyn
   const asked = failUpdate("deploy: {update_config: {failure_action: pause}}");
   t.equal(recover(asked, 120_000), "paused");
 });
+
+t.test("the rules of 0.6, which would count its failures again, leave it paused", async (t) => {
+  const shop = failUpdate();
+  shop.state = { ...shop.state, rules: 10 };
+  t.equal(recover(shop, 120_000), "paused");
+});

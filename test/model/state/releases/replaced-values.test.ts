@@ -119,6 +119,13 @@ t.test("the secret of a backup goes back after a failure, but not with a rollbac
   t.same([shop.spec("web")?.template.image, shop.current], ["web:1", 3]);
 });
 
+t.test("a member that stays on the new version keeps its certificate", async (t) => {
+  const paused = (tag: string) => `${site(tag)}, deploy: {update_config: {failure_action: pause}}`;
+  const shop = start({ web: paused("1"), api: "api:1" });
+  shop.upWith(2, { web: paused("2"), api: "api:bad" });
+  t.same([shop.exceptions, shop.current], [["web: failure_action"], 2]);
+});
+
 t.test("only a rollback makes an earlier version current", async (t) => {
   const shop = start({ web: site("1") });
   shop.upWith(2, { web: site("2") });
