@@ -103,7 +103,7 @@ t.test("each row in a backup of WordPress has its upload", { skip, timeout }, as
   const readRows = async ({ id }: BackupView) => {
     await restic("restore", id, "--target=/run/copy");
     const query = `SELECT meta_value FROM wordpress.wp_postmeta WHERE meta_key = "_wp_attached_file" INTO OUTFILE "/tmp/rows";`;
-    const script = `echo '${query}' | mariadbd --user=root --bootstrap >&2; cat /tmp/rows`;
+    const script = `echo '${query}' | mariadbd --user=root --bootstrap >/tmp/log 2>&1 || cat /tmp/log; cat /tmp/rows`;
     const files = await cluster.run(1, "find", "/run/copy", "-name", "ibdata1", "-printf", "%h");
     const options = [
       "--rm",
