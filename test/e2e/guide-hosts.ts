@@ -82,6 +82,12 @@ export class GuideHosts {
   /** Gives every host a `postgres:17`, which is built from Debian's packages. */
   async loadPostgres(): Promise<void> {
     await this.loadImage(postgresImage, "postgres:17");
+    // Debian's version is not that of the tag. Like the official image, this one then states it.
+    const major = `docker run --rm --network=none --entrypoint=ls ${postgresImage} /usr/lib/postgresql`;
+    const build = `printf 'FROM ${postgresImage}\\nENV PG_MAJOR=%s' "$(${major})" | docker build -t postgres:17 -`;
+    await this.must(`${build} && docker save --output image.tar postgres:17`, "n1");
+    const load = "docker load --input image.tar";
+    await Promise.all(this.#numbers.map((number) => this.must(load, `n${number}`)));
   }
 
   /** Gives every host a test image, under the name that a guide uses. */
