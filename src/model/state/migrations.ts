@@ -139,6 +139,8 @@ export function findDeployedRevision({ revisions = [] }: Service, revision: numb
   let found = revision;
   for (const record of revisions.toReversed()) {
     if (record.revision !== found || record.cause === "submitted") continue;
+    // Such a rollback has restored a removed service of this name, whose revisions are gone.
+    if (record.cause === "rollback" && record.source === undefined && !record.skipsRun) continue;
     // A restart has no source: it repeats the revision before it.
     found = record.source ?? record.revision - 1;
   }

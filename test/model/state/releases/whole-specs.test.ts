@@ -363,3 +363,14 @@ t.test("an orphan does not begin with an image whose migration is still running"
   t.equal(shop.spec("queue")?.awaitsRemoval, true);
   t.equal(shop.countStarts("queue"), 0);
 });
+
+t.test("a rollback starts a removed service in place of a failed one of its name", async (t) => {
+  const project = (name: string, image: string) => ({
+    migrate: `${image} restart: "no"`,
+    [name]: `${image} depends_on: {migrate: {condition: service_completed_successfully}}`,
+  });
+  const shop = new Shop(project("app", "shop:1"), project("web", "shop:1"));
+  shop.up(project("app", "shop:bad"));
+  shop.rollBack(1);
+  t.strictSame([shop.release?.outcome, shop.taskIds("app").length], ["succeeded", 1]);
+});
