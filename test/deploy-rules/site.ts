@@ -65,6 +65,14 @@ export class Site implements AsyncDisposable {
     return quietSession(client as unknown as ApiClient, { now: clock.now });
   }
 
+  /** After a first deploy that has failed, a release may wait for the broken service's repair. */
+  get #isReleasing(): boolean {
+    const outcomes = this.releases.map(({ outcome }) => outcome);
+    const hasNeverWorked = outcomes.includes("failed") && !outcomes.includes("succeeded");
+    const isWaiting = hasNeverWorked && this.cluster.api.facts().pending.size > 0;
+    return outcomes.includes("active") && !isWaiting;
+  }
+
   /** Lets time pass until no release is under way, and the desired state has stopped changing. */
   async settle(): Promise<void> {
     const { state, clock } = this.cluster;
@@ -74,7 +82,7 @@ export class Site implements AsyncDisposable {
       const nowMs = clock.now();
       if (nowMs - startMs > maxReleaseMs) throw new Error("A release does not end.");
       if (state.get().index !== index) [index, changedAtMs] = [state.get().index, nowMs];
-      if (this.releases.some(({ outcome }) => outcome === "active")) releasedAtMs = nowMs;
+      if (this.#isReleasing) releasedAtMs = nowMs;
       const isQuiet = nowMs - Math.max(changedAtMs, releasedAtMs) >= quietMs;
       return isQuiet || nowMs - releasedAtMs >= maxRestlessMs;
     });
