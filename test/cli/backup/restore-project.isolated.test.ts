@@ -74,7 +74,23 @@ t.test("a backup that ends after the plan was confirmed is not restored", async 
   const shop = await startShop(t);
   shop.addProjectBackup("confirmed");
   const racing = actingAfter(shop, "beginRestore", () => shop.addProjectBackup("newer"));
-  await t.rejects(shop.restore("shop", { yes: true }, racing), /have changed since the plan/);
+  await shop.restore("shop", { yes: true }, racing);
+  t.strictSame(shop.contentOf().slice(0, 2), ["confirmed", "confirmed"]);
+});
+
+t.test("a plan that differs from the confirmed one is refused", async (t) => {
+  const shop = await startShop(t);
+  shop.addProjectBackup("saved");
+  const [{ client }, signal] = [shop, new AbortController().signal];
+  const request = { params: { volume: "shop" }, signal };
+  const body = { scope: "project", replace: true } as const;
+  const { restore } = await client.call("beginRestore", {
+    ...request,
+    body: { ...body, dryRun: true },
+  });
+  const confirmedIds = restore?.data.slice(0, 1).map(({ id }) => id);
+  const begun = client.call("beginRestore", { ...request, body: { ...body, confirmedIds } });
+  await t.rejects(begun, /have changed since the plan/);
   t.strictSame([shop.contentOf(), shop.world.state.restores], [present, undefined]);
 });
 

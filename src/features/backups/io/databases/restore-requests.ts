@@ -54,10 +54,9 @@ export async function beginRestore(
     // This lets `--abort` cancel a download. Nobody has confirmed that it may go on.
     return await takeOver(context, request, { ...earlier, isReverted: true });
   }
-  const plan = await planRestore(context, request);
+  const plan = await planAsConfirmed(context, request);
   if (plan.restore === null || body.dryRun) return plan;
-  const ids = plan.restore.data.map(({ id }) => id);
-  if (body.confirmedIds && body.confirmedIds.join() !== ids.join())
+  if (!isConfirmed(plan, body))
     throw new ApiError(
       "conflict",
       `The data or the backups of ${name} have changed since the plan. Nothing was restored. Repeat the command.`,
@@ -75,6 +74,21 @@ export async function beginRestore(
   }
   await record(context, { restore: plan.restore }, request);
   return plan;
+}
+
+/** A backup may have ended since the user saw the plan, which then still means the earlier one. */
+async function planAsConfirmed(context: BackupContext, request: BeginRequest) {
+  const { body } = request;
+  const plan = await planRestore(context, request);
+  const id = body.confirmedIds?.find((each) => each !== "");
+  if (id === undefined || isConfirmed(plan, body)) return plan;
+  return await planRestore(context, { ...request, body: { ...body, id } });
+}
+
+/** The order of the data changes when a folder gets its first write. */
+function isConfirmed({ restore }: RestorePlan, { confirmedIds }: BeginRequest["body"]): boolean {
+  const ids = restore?.data.map(({ id }) => id) ?? [];
+  return confirmedIds === undefined || confirmedIds.toSorted().join() === ids.toSorted().join();
 }
 
 async function takeOver(context: BackupContext, request: BeginRequest, earlier: Restore) {
