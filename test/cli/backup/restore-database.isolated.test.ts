@@ -31,6 +31,23 @@ t.test("the clients stop for a restore, and start on the restored data", async (
   t.equal(world.state.restores, undefined);
 });
 
+t.test("the finished runs of a scheduled job do not hold a restore up", async (t) => {
+  const cluster = await startRestoredCluster(t, project("shop"));
+  const { client, context, restore, rowsOf, listHalted } = cluster;
+  const service = serviceKey("shop", "report");
+  const { signal } = cluster.session();
+  const params = { namespace: "shop", name: "report" };
+  await client.call("triggerJob", { params, body: {}, signal });
+  await whenCell(
+    context.state,
+    ({ services }) => services.get(service)?.runs?.at(-1)?.state === "succeeded",
+    { signal },
+  );
+  cluster.addBackup("shop_data", saved);
+  await restore("shop_data", replace);
+  t.strictSame([rowsOf("shop_data"), listHalted()], ["saved", []]);
+});
+
 t.test("a dump is loaded into an empty database, before migrations and clients", async (t) => {
   const cluster = await startRestoredCluster(t, project("shop"));
   const files = { PG_VERSION: "17", rows: "damaged", "dump.sql": "dumped" };

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { pluralize } from "../../../lib/index.ts";
+import { isHalted } from "../../../model/state/releases/release.ts";
 import { awaitAccepted } from "../../session/await-accepted.ts";
 import { CliError, ignoreNotFound } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
@@ -20,7 +21,7 @@ export async function waitUntilGone(session: Session, query: TaskQuery): Promise
 }
 
 /**
- * Waits until a stopped service has no tasks.
+ * Waits until a stopped service has no tasks, or a job with a suspended schedule only finished ones.
  *
  * @throws CliError `conflict` if it is started again
  */
@@ -30,20 +31,22 @@ export async function waitUntilStopped(
 ): Promise<void> {
   const { namespace, service: name } = query;
   await waitForTasks(session, query, async (tasks) => {
-    // The scheduler stops tasks one by one, so wait for all of them.
-    if (tasks.length > 0 && (await wasRestarted(session, query))) {
+    if (tasks.length === 0) return tasks;
+    const spec = await findSpec(session, query);
+    // Removing the service also stops its tasks.
+    if (spec !== undefined && !isHalted(spec)) {
       const message = `${namespace}/${name} was started again while it was being stopped. See: skein ls`;
       throw new CliError("conflict", message);
     }
-    return tasks;
+    // The scheduler stops tasks one by one, so wait for all of them. A job keeps its earlier runs.
+    return spec?.schedule ? tasks.filter(({ status }) => !terminalStatuses.has(status)) : tasks;
   });
 }
 
-async function wasRestarted({ client, signal }: Session, query: Required<TaskQuery>) {
+async function findSpec({ client, signal }: Session, query: Required<TaskQuery>) {
   const params = { namespace: query.namespace, name: query.service };
-  // Removing the service also stops its tasks.
   const service = await client.call("getService", { params, signal }).catch(ignoreNotFound);
-  return service !== undefined && service.spec.isStopped !== true;
+  return service?.spec;
 }
 
 type Task = { readonly status: string; readonly desired: string };
