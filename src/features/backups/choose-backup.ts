@@ -4,6 +4,7 @@ import { ApiError } from "../../api/contract/index.ts";
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { isFarAhead } from "../../lib/index.ts";
+import { isOutdated } from "../../model/state/backups/volume-backups.ts";
 import type { StorageLocation } from "../../model/state/index.ts";
 import { type BackupSubject, isBackupOf } from "./claim-backups.ts";
 import { describeFutureDates, selectUntil } from "./order.ts";
@@ -53,6 +54,7 @@ export function chooseBackup(all: readonly BackupView[], request: BackupRequest)
   );
   return withWarnings(backup, [
     failed,
+    atMs === undefined && describeLaterRestore(backup, location),
     backup.volume !== volume &&
       `backup ${backup.id} is of the claim's earlier volume ${backup.volume}`,
     other?.volume === volume && `${describeBackup(other)} is of other data than ${volume} had last`,
@@ -135,6 +137,13 @@ function describeFailedAttempt(
   if (!failure || lineage !== location?.backup?.lineage) return undefined;
   return atMs > (success?.atMs ?? sinceMs) && atMs <= failure.atMs
     ? `backup ${id} is from an attempt that failed, and may lack files`
+    : undefined;
+}
+
+/** The backup that follows a restore takes a minute, or waits for its schedule if it stops tasks. */
+function describeLaterRestore({ id }: BackupView, location: BackupRequest["location"]) {
+  return isOutdated(location?.backup) && id === location?.backup?.success?.id
+    ? "the newest backup is from before the last restore or import, so it may have the data that was replaced then"
     : undefined;
 }
 

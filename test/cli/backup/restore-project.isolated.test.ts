@@ -163,6 +163,14 @@ t.test("an interrupted restore of a project is continued or aborted by its name"
   t.strictSame([contentOf(), listHalted()], [["saved", "saved", ""], []]);
 });
 
+t.test("the end of an undone restore names its backup, since a newer one follows", async (t) => {
+  const shop = await startShop(t);
+  const [id] = shop.addProjectBackup("saved");
+  await t.rejects(shop.restore("shop", yes, killedAfter(shop, "replace")));
+  await t.rejects(shop.restore("shop", { abort: true }, killedAfter(shop, "revert")));
+  await t.rejects(shop.restore("shop", yes), new RegExp(`was undone.* with --snapshot ${id}`));
+});
+
 t.test("a lost cache is given up, but other lost data without a backup is not", async (t) => {
   const { restore, addBackup, starts, context, directoryOf, output } = await startShop(t);
   async function lose(name: string) {

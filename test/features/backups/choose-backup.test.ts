@@ -49,6 +49,16 @@ t.test("a volume that started over is never silently the latest", async (t) => {
   t.equal(choose([at(1, { isEmpty: true })]).backup.id, "1");
 });
 
+t.test("the newest backup comes with a warning if a restore has followed it", async (t) => {
+  const success = { id: "2", atMs: 2_500, bytes: 1 };
+  const since = (sinceMs: number) => ({ ...present, backup: { ...backup, success, sinceMs } });
+  const all = [at(1), at(2)];
+  t.match(choose(all, { location: since(3_000) }).warning, /may have the data that was replaced/);
+  t.strictSame(choose(all, { location: since(0) }), { backup: at(2) });
+  for (const chosen of [{ id: "2" }, { atMs: 2_000 }])
+    t.strictSame(choose(all, { location: since(3_000), ...chosen }), { backup: at(2) });
+});
+
 t.test("volumes that belong together get the last instant that all of them have", async (t) => {
   const siblings = ["wal"];
   const all = [at(1, { siblings }), at(1, { volume: "wal" }), at(2, { siblings })];

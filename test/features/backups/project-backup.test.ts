@@ -44,6 +44,18 @@ t.test("the newest backup that has all volumes is chosen", async (t) => {
   ]);
 });
 
+t.test("the project gets one warning that its newest backup precedes a restore", async (t) => {
+  const all = ["db#1", "files#1"].map((id) => parse(id));
+  const status = { lineage: "one", cluster: "c", repository: "/repository", sinceMs: 2_000 };
+  const parts = members.map((member) => {
+    const success = { id: `${member.volume}#1`, atMs: 1_000, bytes: 1 };
+    const location = { ...here, backup: { ...status, success } };
+    return { ...member, repository: status.repository, location, all };
+  });
+  const { warnings } = chooseProjectBackup(parts, { name: "shop", nowMs: 1e6 });
+  matchWhole(t, warnings, [/may have the data that was replaced/]);
+});
+
 t.test("a warning says when the volumes may not match", async (t) => {
   const earlier = ["db@10", "files@12", "db@20", "files@29"];
   matchWhole(t, choose(earlier), ["db@20 files@29", /different times/]);

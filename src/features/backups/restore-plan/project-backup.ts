@@ -29,7 +29,7 @@ export function chooseProjectBackup(parts: readonly Part[], wanted: Wanted) {
   const { backups, warnings } =
     wanted.id === undefined ? chooseLatest(parts, wanted) : chooseById(parts, wanted);
   const chosen = [...backups.values()];
-  const notes = [...warnings, describeDisagreement(chosen), describeUnused(chosen)];
+  const notes = [...new Set(warnings), describeDisagreement(chosen), describeUnused(chosen)];
   return { backups, warnings: notes.filter((note) => note !== undefined) };
 }
 

@@ -99,6 +99,12 @@ export function describeAlternative({ phase, undoes }: Restore): string {
   return "Choose another backup, or get the files of a volume with --as NAME.";
 }
 
+/** A backup of the present data follows an undone restore, and would then be the newest. */
+export function describeRepetition({ undoes, data }: Restore): string {
+  const id = undoes ?? data[0]?.id;
+  return `To restore it, repeat the command with --snapshot ${id}.`;
+}
+
 /** Follows "still". */
 export function describeStep(step: RestoreStep, { volume, service }: RestoredData): string {
   const activities: Readonly<Record<RestoreStep, string>> = {

@@ -23,7 +23,7 @@ import { CliError } from "../../../session/cli-error.ts";
 import type { Session } from "../../../session/session.ts";
 import { waitUntilStopped } from "../../deploy/wait-until-gone.ts";
 import { withProgress } from "../volume-transfer.ts";
-import { describeAlternative, describeStep } from "./format-plan.ts";
+import { describeAlternative, describeRepetition, describeStep } from "./format-plan.ts";
 import { awaitOperations, isSnapshot, listPools, restorePool } from "./restore-pools.ts";
 import { savePresentData } from "./save-present-data.ts";
 
@@ -65,7 +65,7 @@ export class RestoreRun {
     const undone = `The restore of ${nameOfRestore(this.#restore)} was undone, and the data is as it was before.`;
     if (this.#restore.isReverted) {
       await this.abort();
-      throw new CliError("failed", `${undone} To restore it, repeat the command.`);
+      throw new CliError("failed", `${undone} ${describeRepetition(this.#restore)}`);
     }
     try {
       await this.#goForward();
