@@ -20,8 +20,8 @@ type Target = { readonly type: Database["type"]; readonly file?: string | undefi
  * daemon then writes to the deleted file, and not into the new dump.
  */
 export function dumpCommand(target: Target, dump: string): string[] {
-  const { setup, dump: write } = scripts[target.type];
-  const script = `umask 077; rm -f "$dump" || exit\n(${setup}${write}) || { rm -f "$dump"; exit 1; }`;
+  const { setup, dump: write, wrapDump = (text) => text } = scripts[target.type];
+  const script = `umask 077; rm -f "$dump" || exit\n(${wrapDump(setup + write)}) || { rm -f "$dump"; exit 1; }`;
   return toArgv(script, target, dump);
 }
 

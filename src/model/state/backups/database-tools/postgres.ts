@@ -28,7 +28,18 @@ try "$user" "$(setting POSTGRESQL_PASSWORD POSTGRES_PASSWORD PGPASSWORD)" ||
 `;
 
 const dump = `
-pg_dumpall -w --clean --if-exists -f "$dump"
+pg_dumpall -w --clean --if-exists
+`;
+
+/**
+ * As a container's first process, the server adopts orphans. If a signal has ended one, it assumes a
+ * crash, and drops all connections. So the SIGTERM that cancels a dump ends only `cat`. The other
+ * programs then fail to write, and each is reaped by its own parent.
+ */
+const wrapDump = (script: string) => `
+trap '' TERM PIPE
+write() {${script}}
+pipe write 'trap - TERM; exec cat >"$dump"'
 `;
 
 /**
@@ -112,4 +123,4 @@ const probe = `
 [ -n "$(query 'show listen_addresses')" ] || fail "PostgreSQL is still being initialized."
 `;
 
-export const postgres: DatabaseScripts = { setup, dump, load, probe };
+export const postgres: DatabaseScripts = { setup, dump, wrapDump, load, probe };

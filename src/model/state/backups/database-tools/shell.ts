@@ -4,8 +4,10 @@
 export type DatabaseScripts = {
   /** Runs before each of the others. */
   readonly setup: string;
-  /** Writes the file `$dump`. */
+  /** Writes the file `$dump`, unless `wrapDump` does. */
   readonly dump: string;
+  /** Encloses `setup` and `dump`. */
+  readonly wrapDump?: (script: string) => string;
   /** Reads an uncompressed dump, whose first bytes are in `$start` as octal escapes. */
   readonly load: string;
   readonly probe: string;
