@@ -64,6 +64,14 @@ export class Repository {
     if (failure !== undefined) throw new CodedError("conflict", failure.message);
   }
 
+  /** The source repeats a refused commit, and would deploy it once the obstacle is gone. */
+  async suspendIfRefused(): Promise<void> {
+    const { cluster } = this.#site;
+    if (findAutomation(cluster.state.get(), "source", "shop")?.status?.failure === undefined)
+      return;
+    await updateSource(cluster, "shop", () => ({ spec: { ...spec, isSuspended: true } }), cluster);
+  }
+
   #follow(cluster: Cluster) {
     const { api, host, resources } = cluster;
     return resources.use(

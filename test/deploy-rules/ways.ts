@@ -40,11 +40,15 @@ export const ways: readonly Way[] = [
   { name: "kubectl", hasReleases: false, checksAge: false, connect: connectKubectl },
   {
     ...{ name: "Git with Compose", hasReleases: true, checksAge: false },
-    connect: (site) => ({ ...connectGit(site, toComposeFiles), down: () => removeServices(site) }),
+    connect(site) {
+      const repository = new Repository(site);
+      const down = () => repository.suspendIfRefused().then(() => removeServices(site));
+      return { ...connectGit(repository, toComposeFiles), down };
+    },
   },
   {
     ...{ name: "Git with manifests", hasReleases: false, checksAge: false },
-    connect: (site) => connectGit(site, toManifestFiles),
+    connect: (site) => connectGit(new Repository(site), toManifestFiles),
   },
 ];
 
@@ -66,8 +70,10 @@ function connectKubectl(site: Site): Deployer {
   };
 }
 
-function connectGit(site: Site, toFiles: (version: Version) => Record<string, string>): Deployer {
-  const repository = new Repository(site);
+function connectGit(
+  repository: Repository,
+  toFiles: (version: Version) => Record<string, string>,
+): Deployer {
   return {
     deploy: (version, { hasDrift = false }) =>
       repository.push(toFiles(version), { corrects: hasDrift }),
