@@ -2,6 +2,7 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { isDatabase } from "../../spec/database.ts";
+import { compareFileFormats } from "../../spec/database-server.ts";
 import { isJobMode } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
@@ -53,7 +54,10 @@ export function findDatabaseRevision(
   const last = before === undefined || mayHaveBegun(state, service) ? revision : before;
   const template = templates.get(last);
   if (template === undefined) return revision;
-  return imagesOf(template).isSubsetOf(imagesOf(wanted)) ? undefined : last;
+  // An older version has converted no files, and was most likely refused.
+  const isOlder =
+    compareFileFormats({ image: template.image }, { image: wanted.image }) === "older";
+  return isOlder || imagesOf(template).isSubsetOf(imagesOf(wanted)) ? undefined : last;
 }
 
 /** Any task counts, since the replicated state does not say whether its container has started. */

@@ -374,3 +374,12 @@ t.test("a rollback starts a removed service in place of a failed one of its name
   shop.rollBack(1);
   t.strictSame([shop.release?.outcome, shop.taskIds("app").length], ["succeeded", 1]);
 });
+
+t.test("a rollback does not keep a database on an older major version", async (t) => {
+  const project = (tag: string) => ({ web: "web:1", db: `postgres:${tag} ${data}` });
+  const shop = new Shop({ web: "web:1" }, project("18.1"));
+  shop.rollBack();
+  shop.up(project("17.1"), 2_000);
+  shop.rollBack(2);
+  t.equal(shop.spec("db")?.template.image, "postgres:18.1");
+});
