@@ -6,12 +6,12 @@ import {
   requireCurrentPlan,
 } from "../../src/features/backups/restore-plan/services.ts";
 import { serviceKey } from "../../src/lib/index.ts";
+import { isHalted } from "../../src/model/spec/service-queries.ts";
 import { isBeingBroughtBack, isSurplus } from "../../src/model/state/backups/replaced-data.ts";
 import type { Restore, RestorePhase } from "../../src/model/state/backups/restore-record.ts";
 import { findRestoreOfData } from "../../src/model/state/backups/restores.ts";
 import { decodeCommand, encodeCommand } from "../../src/model/state/fsm/command-codec.ts";
 import { type Command, preview } from "../../src/model/state/index.ts";
-import { isHalted } from "../../src/model/state/releases/release.ts";
 import { listSpecsToSave } from "../../src/model/state/releases/saved-specs.ts";
 import { parseValid } from "../../test/compose/parse.ts";
 import { FakeCluster } from "../../test/scheduler/fake-cluster.ts";

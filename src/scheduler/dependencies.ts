@@ -1,7 +1,7 @@
 import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
-import { runsOncePerRevision } from "../model/spec/service-queries.ts";
+import { isHalted, runsOncePerRevision } from "../model/spec/service-queries.ts";
 import { findRestoreOfService } from "../model/state/backups/restores.ts";
 import { isCompletedReplica, listCompletedSlots } from "../model/state/finished-work.ts";
 import {
@@ -18,7 +18,7 @@ import {
   isWithheld,
 } from "../model/state/migrations.ts";
 import { isInScope } from "../model/state/releases/migration-order.ts";
-import { isAtRelease, isHalted, isOpen } from "../model/state/releases/release.ts";
+import { isAtRelease, isOpen } from "../model/state/releases/release.ts";
 import type { Release } from "../model/state/releases/release-record.ts";
 import { stopCodeOf } from "../model/state/stored-reasons.ts";
 import type { UnmetDependency } from "./explain/pending.ts";

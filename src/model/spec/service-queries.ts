@@ -105,6 +105,11 @@ export function formatTmpfsOptions({
   ].join(",");
 }
 
+/** Whether a service is stopped, or its schedule suspended. */
+export function isHalted({ schedule, isStopped }: Pick<ServiceSpec, "schedule" | "isStopped">) {
+  return (schedule ? schedule.isSuspended : isStopped) === true;
+}
+
 /** Whether a service has `replicas: 0` and no autoscaler to wake it. Nothing waits for it then. */
 export function isSwitchedOff({ mode, autoscale }: ServiceSpec): boolean {
   return mode.kind === "replicated" && mode.replicas === 0 && autoscale === undefined;

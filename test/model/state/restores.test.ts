@@ -2,8 +2,8 @@
 
 import t from "tap";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { isHalted } from "../../../src/model/spec/service-queries.ts";
 import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
-import { isHalted } from "../../../src/model/state/releases/release.ts";
 import { listSpecsToSave } from "../../../src/model/state/releases/saved-specs.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { pluralize } from "../../../lib/index.ts";
-import { isHalted } from "../../../model/state/releases/release.ts";
+import { isHalted } from "../../../model/spec/service-queries.ts";
 import { awaitAccepted } from "../../session/await-accepted.ts";
 import { CliError, ignoreNotFound } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";

@@ -2,6 +2,7 @@
 
 import { ApiError } from "../../../api/contract/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
+import { isHalted } from "../../../model/spec/service-queries.ts";
 import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
 import type { ReplacedData } from "../../../model/state/backups/replaced-data.ts";
 import type { Restore, RestoredData } from "../../../model/state/backups/restore-record.ts";
@@ -14,7 +15,6 @@ import {
   storageOf,
 } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
-import { isHalted } from "../../../model/state/releases/release.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import {
   canBeHeld,

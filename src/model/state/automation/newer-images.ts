@@ -12,9 +12,9 @@ import {
   type TaskTemplate,
   withoutPin,
 } from "../../spec/index.ts";
+import { isHalted } from "../../spec/service-queries.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { imagesOf } from "../image-prefetch.ts";
-import { isHalted } from "../releases/release.ts";
 import type { TagStatus } from "./image-updates.ts";
 import { automationsOf, findAutomation } from "./records.ts";
 import { namespaceOfSource } from "./source-grant.ts";

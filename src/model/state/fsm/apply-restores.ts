@@ -1,7 +1,7 @@
 // Records the progress of restores, and keeps their services stopped whoever tries to start them.
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
-import { runsOncePerRevision } from "../../spec/service-queries.ts";
+import { isHalted, runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { locationsOfData } from "../backups/data-locations.ts";
 import type { Restore } from "../backups/restore-record.ts";
@@ -14,7 +14,6 @@ import {
 } from "../backups/restores.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { isMigration } from "../migrations.ts";
-import { isHalted } from "../releases/release.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { beginReplacing, endReplacing, findUnavailableData } from "./apply-replaced-data.ts";
 import { controlService } from "./apply-service-control.ts";

@@ -3,6 +3,7 @@
 import { withEntry } from "../../../lib/persistent-map.ts";
 import { withForcedImage } from "../../spec/database-server.ts";
 import { isJobMode, oneOffOrigin, type ServiceSpec, type TaskTemplate } from "../../spec/index.ts";
+import { isHalted } from "../../spec/service-queries.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
   type ClusterState,
@@ -15,7 +16,7 @@ import { noteReplacedTargets, withTargetsOf } from "../network/port-targets.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
 import { findRecordedSettings, restoreSpec } from "../releases/recorded-settings.ts";
-import { isHalted, withHalt } from "../releases/release.ts";
+import { withHalt } from "../releases/release.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";

@@ -3,7 +3,7 @@
 import { serviceKey } from "../../../lib/index.ts";
 import { isDatabase } from "../../spec/database.ts";
 import { backupSecretsOf } from "../../spec/index.ts";
-import { isJobMode, runsOncePerRevision } from "../../spec/service-queries.ts";
+import { isHalted, isJobMode, runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
 import type { FinishedService } from "../backups/finished-service-schema.ts";
@@ -22,7 +22,7 @@ import {
   withAddressesOf,
   withoutAddresses,
 } from "./recorded-settings.ts";
-import { findMembers, findRetained, isHalted, releasesOf, withHalt } from "./release.ts";
+import { findMembers, findRetained, releasesOf, withHalt } from "./release.ts";
 import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";
 import { listValuesToRestore } from "./replaced-values.ts";
 

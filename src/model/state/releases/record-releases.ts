@@ -3,6 +3,7 @@
 
 import { serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { diffMaps, editMap, withEntry } from "../../../lib/persistent-map.ts";
+import { isHalted } from "../../spec/service-queries.ts";
 import type { ApplyResult, CommandOf } from "../apply-result.ts";
 import type { Actor } from "../audit-record.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
@@ -20,7 +21,6 @@ import {
   completeIfDone,
   findMembership,
   isAtRelease,
-  isHalted,
   isReleased,
   isUpdate,
   noReleases,

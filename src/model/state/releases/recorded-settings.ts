@@ -1,10 +1,11 @@
 // The settings that releases have recorded for a service: its spec without the template.
 
+import { isHalted } from "../../spec/service-queries.ts";
 import type { ServiceSpec, TaskTemplate } from "../../spec/service-spec.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { findDeployedRevision } from "../migrations.ts";
 import { sameValue } from "../same-value.ts";
-import { findMembers, isHalted, releasesOf, withHalt } from "./release.ts";
+import { findMembers, releasesOf, withHalt } from "./release.ts";
 import type { ReleaseMember, Settings } from "./release-record.ts";
 
 export function settingsOf({ template: _template, ...settings }: ServiceSpec): Settings {

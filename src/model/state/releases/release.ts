@@ -5,7 +5,7 @@ import { oneOffOrigin } from "../../spec/one-off.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { findDeployedRevision } from "../migrations.ts";
-import type { Release, ReleaseMember, Releases, Settings } from "./release-record.ts";
+import type { Release, ReleaseMember, Releases } from "./release-record.ts";
 
 export type Membership = { readonly release: Release; readonly member: ReleaseMember };
 
@@ -75,11 +75,6 @@ export function isAtRelease(service: Service, { revision }: ReleaseMember): bool
   return (
     findDeployedRevision(service, service.revision) === findDeployedRevision(service, revision)
   );
-}
-
-/** Whether a service is stopped, or its schedule suspended. */
-export function isHalted({ schedule, isStopped }: Settings): boolean {
-  return (schedule ? schedule.isSuspended : isStopped) === true;
 }
 
 /** Stops or starts a service. For a scheduled job, that concerns its schedule. */

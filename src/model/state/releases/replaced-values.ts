@@ -3,7 +3,7 @@
 
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { certificateSecretsOf, type ServiceSpec, valueMountsOf } from "../../spec/index.ts";
-import { runsOncePerRevision } from "../../spec/service-queries.ts";
+import { isHalted, runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import {
   findStoredValue,
@@ -12,7 +12,6 @@ import {
   type VersionReference,
 } from "../secrets/stored-values.ts";
 import { listProjectServices } from "./project-services.ts";
-import { isHalted } from "./release.ts";
 import type { Release, ReplacedValue } from "./release-record.ts";
 
 /** `inherited` are the values of the releases that go back together with this one. */

@@ -1,17 +1,10 @@
 // What the releases that have gone back mean for their services now.
 
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
-import { runsOncePerRevision } from "../../spec/service-queries.ts";
+import { isHalted, runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { hasNeverSucceeded, isWithheld } from "../migrations.ts";
-import {
-  findMembers,
-  findMembership,
-  isHalted,
-  isUpdate,
-  type Membership,
-  releasesOf,
-} from "./release.ts";
+import { findMembers, findMembership, isUpdate, type Membership, releasesOf } from "./release.ts";
 import type { Release } from "./release-record.ts";
 
 type State = Pick<ClusterState, "services" | "releases">;

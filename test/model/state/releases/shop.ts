@@ -1,9 +1,10 @@
 import { assert, serviceKey } from "../../../../src/lib/index.ts";
+import { isHalted } from "../../../../src/model/spec/service-queries.ts";
 import type { CommandOf } from "../../../../src/model/state/apply-result.ts";
 import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { pinValueVersions } from "../../../../src/model/state/index.ts";
 import { planRollback } from "../../../../src/model/state/releases/plan-rollback.ts";
-import { isHalted, releasesOf } from "../../../../src/model/state/releases/release.ts";
+import { releasesOf } from "../../../../src/model/state/releases/release.ts";
 import { parseValid } from "../../../compose/parse.ts";
 import { FakeCluster } from "../../../scheduler/fake-cluster.ts";
 
