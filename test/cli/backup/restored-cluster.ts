@@ -25,6 +25,7 @@ import { taskHandlers } from "../../../src/features/services/task-handlers.ts";
 import { storageHandlers } from "../../../src/features/volumes/io/storage-handlers.ts";
 import { type Cell, type ServiceKey, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
+import { isHalted } from "../../../src/model/spec/service-queries.ts";
 import { defaultBackup } from "../../../src/model/spec/storage/protection-defaults.ts";
 import { listReplacedData } from "../../../src/model/state/backups/replaced-data.ts";
 import {
@@ -35,7 +36,6 @@ import {
   type Task,
   templateOf,
 } from "../../../src/model/state/index.ts";
-import { isHalted } from "../../../src/model/state/releases/release.ts";
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { parseValid } from "../../compose/parse.ts";

@@ -88,6 +88,11 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
         before: [`${psql} 'delete from orders'`],
         after: [`${psql} 'select total from orders'`, "skein exec shop/web true"],
       },
+      // The backups that follow the last restores would take a minute.
+      {
+        command: /^skein backup --status/,
+        before: ["skein volume backup blog/; skein volume backup notes/"],
+      },
       loseRow("blog", mariadb),
       loseRow("notes", sqlite),
     ],

@@ -1,9 +1,10 @@
 import t from "tap";
 import { selectFinished } from "../../../../src/client/backup/batches.ts";
 import { assert, serviceKey } from "../../../../src/lib/index.ts";
+import { isHalted } from "../../../../src/model/spec/service-queries.ts";
 import { listFinishedServices } from "../../../../src/model/state/backups/finished-services.ts";
 import { planRollback } from "../../../../src/model/state/releases/plan-rollback.ts";
-import { isHalted, releasesOf } from "../../../../src/model/state/releases/release.ts";
+import { releasesOf } from "../../../../src/model/state/releases/release.ts";
 import { listSpecsToSave } from "../../../../src/model/state/releases/saved-specs.ts";
 import { awaits, compileProject as project } from "../../../scheduler/fake-project.ts";
 import { listServices, sync } from "./compose-project.ts";
