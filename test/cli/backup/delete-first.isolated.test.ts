@@ -77,3 +77,14 @@ t.test("nothing is deleted without its backup", async (t) => {
   await t.rejects(client.call("advanceRestore", request), /is not backed up yet/);
   t.strictSame([contentOf(), restic.callsOf("restore")], [present, []]);
 });
+
+t.test("an abort deletes nothing while the backup of the deleted data is unreadable", async (t) => {
+  const shop = await arrange(t);
+  const { restore, saving, contentOf, restic } = shop;
+  shop.addProjectBackup("saved");
+  await t.rejects(restore("shop", flags, killedAfter(saving, "starting")), /has not finished/);
+  const restored = contentOf();
+  restic.on("snapshots", "exit 1");
+  await t.rejects(restore("shop", { abort: true }), /is only in backup .* cannot be read now/);
+  t.strictSame(contentOf().slice(0, 2), restored.slice(0, 2));
+});

@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import t from "tap";
 import { listSnapshots } from "../../../src/cli/commands/storage/replication/snapshots.ts";
-import { nodeId } from "../../../src/lib/index.ts";
+import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
 import { actingAfter, killedAfter, withDump } from "./restored-cluster.ts";
 import { shopNamed, startShop } from "./shop-with-uploads.ts";
@@ -189,4 +189,13 @@ t.test("a lost cache is given up, but other lost data without a backup is not", 
     restore("shop", yes),
     /shop_uploads has no backup.*skein volume reset shop_uploads/,
   );
+});
+
+t.test("data without a backup is not taken for a cache when its service is gone", async (t) => {
+  const { restore, contentOf, addBackup, context } = await startShop(t);
+  addBackup("shop_data", { rows: "saved" });
+  const services = ["web", "web-pre-start-1"].map((name) => serviceKey("shop", name));
+  await context.submit({ kind: "remove_services", services }, options);
+  await restore("shop", yes);
+  t.strictSame(contentOf(), ["saved", "present", ""]);
 });

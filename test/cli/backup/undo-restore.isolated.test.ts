@@ -153,3 +153,16 @@ t.test("of many restores in a row, the data from before the first stays", async 
   );
   t.equal(listBeside(shop, "shop_uploads").length, 5);
 });
+
+t.test("an undo stops nothing if its volume was lost since", async (t) => {
+  const { restore, findUndoId, starts, addProjectBackup, context, directoryOf } =
+    await startShop(t);
+  addProjectBackup("saved");
+  await restore("shop", yes);
+  rmSync(directoryOf("shop_uploads"), { recursive: true });
+  const loss = { name: "shop_uploads", nodeId: context.self, isMissing: true };
+  await context.submit({ kind: "mark_storage", ...loss }, { signal: new AbortController().signal });
+  starts.length = 0;
+  await t.rejects(restore("shop", { ...yes, snapshot: findUndoId() }), /moved or was lost/);
+  t.strictSame(starts, []);
+});
