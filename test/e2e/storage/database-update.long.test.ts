@@ -32,7 +32,7 @@ const dockerfiles = {
 COPY --from=${postgresImage} / /
 STOPSIGNAL SIGKILL
 CMD ["sleep", "infinity"]`,
-  "postgres:17.9": `FROM ${postgresImage}
+  "postgres:17.9": `FROM postgres:17
 ENTRYPOINT ["sh", "-c", "echo converted > $PGDATA/global/pg_control; exit 1"]`,
 };
 
