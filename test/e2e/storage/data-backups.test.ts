@@ -66,7 +66,7 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   const { undo } = JSON.parse(await skein("volume restore shop --yes --json"));
   t.equal(await readRows(2), rows, "also with one command");
   await skein(`volume restore shop --yes --snapshot ${undo}`);
-  t.equal(await readRows(2), "later\n".repeat(5), "all kinds come back in an undo");
+  t.equal(await readRows(2), "later\n".repeat(5).trim(), "all kinds come back in an undo");
   await inTask(2, forEachMount("echo $d > $d/rows"));
 
   await hosts.kill(2);
