@@ -36,6 +36,8 @@ for (const [keys, message] of refused) {
 const accepted = [
   { top: "x-network: &network {}" },
   { top: "x-networks: &networks []" },
+  { top: "x-content: &content {}" },
+  { top: "x-namespaces: &namespaces [a, b]" },
   { top: "x-contact: the platform team" },
   { service: "x-backup: true" },
   { service: "x-helthcheck: {}" },

@@ -32,6 +32,9 @@ const placesByKey: ReadonlyMap<string, string> = new Map([
 /** The keys that limit access inside `x-ingress` and `x-network`, where no key has a prefix. */
 const accessKeys: readonly string[] = ["allow", "basic_auth", "forward_auth"];
 
+/** Their value is a name, so a map or list such as `x-content` is no misspelling of them. */
+const nameKeys: readonly string[] = ["x-context", "x-namespace"];
+
 const maxEdits = 2;
 
 export function findNearMiss(section: SectionName, key: string, value: Tree): NearMiss | undefined {
@@ -48,7 +51,7 @@ export function findNearMiss(section: SectionName, key: string, value: Tree): Ne
       return { hint: `did you mean \`${known}\`?`, isProtective: true };
     if (!known.startsWith("x-")) continue;
     const edits = countEdits(key, known);
-    if (edits > maxEdits) continue;
+    if (edits > maxEdits || (nameKeys.includes(known) && value.kind !== "scalar")) continue;
     const isProtective = protectiveKeys.has(known) && (!isTop || edits < maxEdits);
     return { hint: `did you mean \`${known}\`?`, isProtective };
   }
