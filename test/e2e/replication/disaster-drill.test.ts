@@ -230,7 +230,7 @@ t.test(
     await sh(4, "skein backup --keep 60d");
     t.match(await attempt(5, restoreNamespace("archive")), {
       status: 0,
-      stdout: "read while in use",
+      stdout: /archive_data from .* of (\S+)\n +archive_index from .* of \1\n/,
     });
     t.equal(await sh(4, "skein exec archive/app cat /data/file"), "new");
     t.match(await attempt(5, restoreNamespace("wiki")), {

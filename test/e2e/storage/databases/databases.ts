@@ -94,7 +94,7 @@ export const postgres: TestDatabase = {
   ...queriesOf("psql -U shop -Atc", "pg_amcheck -U shop --install-missing --heapallindexed shop"),
   flush: "psql -U shop -c checkpoint",
   readLate: "global pg_wal pg_xact",
-  torn: /relation "commits" does not exist|It has the rows|lacks matching index tuple/,
+  torn: /relation "commits" does not exist|It has the rows|lacks matching index tuple|zero page/,
   overwritten: /postgresql\.conf.* contains errors/,
 };
 
