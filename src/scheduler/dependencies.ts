@@ -246,8 +246,10 @@ function checkDependency(
   }
   if (run?.state === "succeeded" || isWithheld(other)) return undefined;
   // The dependency stays on a version that has failed, so waiting for it would keep this service
-  // from going back.
-  const staysFailed = member?.exception !== undefined && release?.failedService === name;
+  // from going back. With `continue`, nothing would ever mark it as failed.
+  const mayFailUnmarked = !member?.isDone && other.spec.update.failureAction === "continue";
+  const staysFailed =
+    member?.exception !== undefined && (release?.failedService === name || mayFailUnmarked);
   if (isGoingBack(service) && (staysFailed || other.pauseCause === "failed")) return undefined;
   // It has served before, and the first connection wakes it.
   if (isScaledToZero(other)) return undefined;

@@ -383,3 +383,16 @@ t.test("a rollback does not keep a database on an older major version", async (t
   shop.rollBack(2);
   t.equal(shop.spec("db")?.template.image, "postgres:18.1");
 });
+
+t.test(
+  "going back does not wait for a dependency that continues on a broken version",
+  async (t) => {
+    const check = "healthcheck: {test: check}, deploy: {update_config: {failure_action: continue}}";
+    const web = (tag: string) => `web:${tag} depends_on: {queue: {condition: service_healthy}}`;
+    const shop = new Shop({ queue: `queue:1 ${check}`, web: web("1"), api: "api:1" });
+    shop.up({ queue: `queue:1 ${check}`, web: web("2"), api: "api:slow" }, 20_000);
+    shop.up({ queue: `queue:slow ${check}`, web: web("2"), api: "api:bad" });
+    const images = shop.running(keyOf("web")).map((task) => templateOf(shop.state, task)?.image);
+    t.strictSame([shop.exceptions, images], [["queue: failure_action"], ["web:1"]]);
+  },
+);
