@@ -296,6 +296,12 @@ const changeSituations: readonly Situation[] = (
     },
     { pattern: /^skein volume (?:import .*--replace|prune)\b/, manifest: smallShop },
     {
+      pattern: /^skein volume import \S+ - /,
+      manifest: smallShop,
+      isFirst: true,
+      before: [steps.dropVolume, "tar -cz data >data.tgz", steps.pipeFrom("data.tgz")],
+    },
+    {
       pattern: /^skein volume import /,
       manifest: smallShop,
       isFirst: true,

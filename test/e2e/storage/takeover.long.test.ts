@@ -116,8 +116,8 @@ t.test(
     t.strictSame(await running("com.docker.compose.project"), [], "Compose stays stopped");
     t.equal(
       await sh("cat /data/seeded"),
-      "run\nrun",
-      "the seed ran once under Compose and once here",
+      "run\nrun\nrun",
+      "the seed ran under Compose and with each up, but not after the restart",
     );
 
     await fromClone("down");
