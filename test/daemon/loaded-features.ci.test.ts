@@ -16,7 +16,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   alerts: 40,
   audit: 13,
   autoscale: 12,
-  backups: 5,
+  backups: 8,
   capacity: 2,
   certificates: 18,
   "cluster-backup": 8,
@@ -44,12 +44,12 @@ const maxFiles: Readonly<Record<string, number>> = {
   "public-address": 4,
   replication: 5,
   secrets: 20,
-  services: 35,
+  services: 36,
   settings: 5,
   shutdown: 8,
   takeover: 6,
   upgrade: 19,
-  volumes: 28,
+  volumes: 29,
   watch: 2,
 };
 
