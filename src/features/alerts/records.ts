@@ -18,8 +18,6 @@ const maxTextLength = 1_000;
 /** A cause may change with every crash, which must not cost a log entry each. */
 const refreshTextMs = 300_000;
 
-const maskedQuotation = new RegExp(`(?::|, after printing)? "?${mask}"?`, "g");
-
 const indexes = new WeakMap<readonly AlertRecord[], ReadonlyMap<string, AlertRecord>>();
 
 export function findRecord(
@@ -52,7 +50,7 @@ export function describeUnconfirmed(
     }
     const { recordedAtMs: _recordedAtMs, ...alert } = record;
     // A record quotes no program, since everyone can read it.
-    const unquoted = record.cause.replace(maskedQuotation, "");
+    const unquoted = record.cause.replaceAll(mask, "…");
     const hint = unquoted === record.cause ? "" : " For the error, see `skein events`.";
     const cause = `${unquoted} Recovery is not confirmed yet.${hint}`;
     // The record was written from an alert. Its schema is wider to allow for newer releases.

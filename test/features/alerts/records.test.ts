@@ -11,7 +11,7 @@ t.test("an alert that is shown from its record points to the error that it lacks
   for (const quotation of [`: ${mask}`, `, after printing "${mask}"`])
     t.equal(
       causeOf(`It fails${quotation}.`),
-      `It fails. ${ending} For the error, see \`skein events\`.`,
+      `It fails${quotation.replace(mask, "…")}. ${ending} For the error, see \`skein events\`.`,
     );
   t.equal(causeOf("It fails."), `It fails. ${ending}`);
 });

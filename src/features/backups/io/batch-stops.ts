@@ -4,6 +4,7 @@ import type { Abortable } from "../../../lib/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import { listStorePeers } from "../../../model/state/volumes/store-members.ts";
 import { scopeOf } from "../../volumes/io/databases/live-data.ts";
+import { backupPurpose } from "../../volumes/io/volume-locks.ts";
 import type { Batch } from "../batches.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
 import { deferMaintenance } from "./lock-repository.ts";
@@ -33,7 +34,7 @@ export class BatchStops implements AsyncDisposable {
     this.#hasDeferred = true;
     const volumes = batch.members.map(({ volume }) => volume);
     await using stop = new AsyncDisposableStack();
-    const scope = { ...scopeOf(deps, volumes), purpose: "backed up" };
+    const scope = { ...scopeOf(deps, volumes), purpose: backupPurpose };
     const lock = stop.use(await deps.locks.acquire(scope, { signal }));
     report({ step: "stopping", volume: volumes[0] ?? "", services: lock.services });
     await lock.waitUntilStopped();

@@ -43,6 +43,9 @@ export type HeldLock = AsyncDisposable & {
   releaseTo(node: NodeId, standsInFor?: NodeId): Promise<void>;
 };
 
+/** The `purpose` of the lock under which tasks stop for a backup. */
+export const backupPurpose = "backed up";
+
 /** Acquires volume locks for this daemon's operations, and releases abandoned ones. */
 export class VolumeLocks {
   /** Counts release attempts. A failed one leaves a lock for {@link releaseAbandoned}. */
@@ -65,7 +68,7 @@ export class VolumeLocks {
     if (job !== undefined) throw new ApiError("conflict", job);
     for (const volume of request.purpose === "restored" ? [] : scope.volumes) {
       const findRestore =
-        request.purpose === "backed up" ? findRestoreHoldingBackups : findRestoreOfData;
+        request.purpose === backupPurpose ? findRestoreHoldingBackups : findRestoreOfData;
       const restore = findRestore(state.get(), volume);
       if (restore !== undefined) throw new ApiError("conflict", describeUnfinishedRestore(restore));
     }
