@@ -5,7 +5,7 @@ import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
 import { testPlantedBugs } from "./planted-bugs.ts";
 
-const count = perTier({ gate: 3, full: 1_000 });
+const count = perTier({ gate: 6, full: 1_000 });
 // Loading the simulator in another thread costs more than a few seeds do.
 const threads = perTier({ gate: 1, full: defaultThreads() });
 const outcomes = ["release succeeded", "release rolled_back", "release superseded"];
