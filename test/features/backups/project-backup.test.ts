@@ -81,3 +81,31 @@ t.test("it guesses neither between unrelated data nor about vanished backups", a
   t.throws(() => choose([]), /shop has no backup/);
   t.throws(() => choose(["db#1"], { id: "other" }), /shop has no backup other/);
 });
+
+t.test("each volume gets the backup that belongs to the chosen one", async (t) => {
+  const alone = { members: members.slice(0, 1) };
+  const cases: Record<string, readonly [readonly (string | BackupView)[], string, string?]> = {
+    "a later backup without a set is not complete": [["db#1", "files#1", "db@2"], "db#1 files#1"],
+    "a set does not wait for a volume that is no member": [
+      ["db#1", "files#1", parse("db#2", alone)],
+      "db#2 files#1",
+    ],
+    "the set decides after a clock has gone back": [
+      ["db#2", "files#2", parse("db#3", { atMs: 1_000 }), parse("files#3", { atMs: 1_000 })],
+      "db#2 files#2",
+      "db#2",
+    ],
+    "without a set, the nearest in time": [
+      ["db@10", "db@20", "files@19"],
+      "db@20 files@19",
+      "files@19",
+    ],
+    "the named one, also if it lacks a sibling": [
+      ["db@10", "files@12", parse("db@20", { siblings: ["log"] })],
+      "db@20 files@12",
+      "db@20",
+    ],
+  };
+  for (const [name, [all, expected, id]] of Object.entries(cases))
+    t.equal(choose(all, id === undefined ? {} : { id })[0], expected, name);
+});

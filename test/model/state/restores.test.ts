@@ -1,7 +1,7 @@
 // Which records of restores the state machine accepts, and what they do to services.
 
 import t from "tap";
-import { nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { isHalted } from "../../../src/model/spec/service-queries.ts";
 import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
 import { listSpecsToSave } from "../../../src/model/state/releases/saved-specs.ts";
@@ -192,5 +192,24 @@ t.test("the image that has run on a database's files returns with them", async (
     world.submit({ kind: "unlock_volumes", id: "1", home });
     record({ ...restore, phase: "ending", ...(isReverted && { isReverted }) }, { hasEnded: true });
     t.strictSame(findRecord(), isReverted ? before : { service: "shop/db" });
+  }
+});
+
+t.test("only an undo changes the recorded image as it begins, and only on its node", async (t) => {
+  const use = { image: "postgres:16", taskId: taskId("earlier"), earlierImages: [] };
+  for (const [undoes, node, image] of [
+    [undefined, "n1", "postgres"],
+    ["first", "n1", "postgres:16"],
+    ["first", "n2", "postgres"],
+  ] as const) {
+    const { world, record } = arrange();
+    world.run(10_000, undefined, 1_000);
+    const replaced = { id: "first", volume: "shop_data", node, slot: 1, atMs: 0, untilMs: 1, use };
+    world.state = { ...world.state, replacedData: [replaced] };
+    const restore = { ...restoreOf("shop", { node }), ...(undoes && { undoes }) };
+    record(restore);
+    record({ ...restore, phase: "replacing" });
+    const { database } = world.state.storage?.get("shop_data")?.locations[0] ?? {};
+    t.equal(database?.use?.image, image, `${undoes ? "an undo" : "a restore"} on ${node}`);
   }
 });
