@@ -3,10 +3,14 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
+import { volume } from "../../api/server/admission/fixture.ts";
+import { serviceSpec, template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { objectFields } from "../../model/state/objects/builders.ts";
 import { freshSeed, perTier } from "../../tier.ts";
 import { writeFiles } from "../file-sync/files.ts";
+import { convertToPool } from "../volumes/convert-to-pool.ts";
 import { DeployedProject } from "./deployed-project.ts";
 
 const programs = [
@@ -175,6 +179,35 @@ t.test("storage without files may be left, unless its node does not respond", as
   t.match((await project.up({ first: app("two:/data") })).refusal, refused);
   project.isNodeSilent = false;
   matchWhole(t, await project.up({ first: app("two:/data") }), silent);
+});
+
+t.test("the record of a pool counts as data, since its node finds no files", async (t) => {
+  const project = await arrange(t, app("one:/data"));
+  convertToPool(project.cluster, "shop_one");
+  project.disk.clear();
+  t.match((await project.up({ first: app("two:/data") })).refusal, refused);
+});
+
+t.test("a return to recorded data is not refused while its node does not respond", async (t) => {
+  const project = await arrange(t, app("one:/data", "two:/old"));
+  project.write("first", "/old", "row");
+  await project.up({ first: app("one:/data") });
+  project.isNodeSilent = true;
+  matchWhole(t, await project.up({ first: app("two:/data") }), silent);
+});
+
+t.test("a forced image, or a Kubernetes workload that is new, may start empty", async (t) => {
+  const database = await arrange(t, postgres("postgres:17", "one:/var/lib/postgresql/data"));
+  const deploy = { labels: { "skein.force-image": "postgres:17.2" } };
+  const first = { ...postgres("postgres:17.2", "two:/var/lib/postgresql/data"), deploy };
+  t.match(await database.up({ first }), warned);
+  const project = await arrange(t, app("one:/data"));
+  project.down();
+  const mounts = [{ ...volume("two"), target: "/data" }];
+  const object = objectFields({ kind: "Deployment", namespace: "shop", name: "first" });
+  const owner = { kind: object.kind, name: object.name, uid: object.uid };
+  const spec = serviceSpec({ name: "first", owner, template: template({ mounts }) });
+  t.match(await project.review({ kind: "put_object", object, spec, basedOn: 0, nowMs: 1 }), warned);
 });
 
 t.test("synced files count as data once the service has written to their folder", async (t) => {

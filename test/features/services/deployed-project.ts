@@ -50,7 +50,9 @@ export class DeployedProject {
   async review(command: Command) {
     const findFiles = async (sources: readonly string[]) =>
       new Map(this.isNodeSilent ? [] : [[node, sources.filter((each) => this.disk.has(each))]]);
-    const gate = createDeployGate(() => this.cluster as never, undefined, { findFiles });
+    const { state, observations } = this.cluster;
+    const facts = { state, observations, log: { voters: [node] } };
+    const gate = createDeployGate(() => facts as never, undefined, { findFiles });
     return await gate.preview([command], { author: "local", signal: new AbortController().signal });
   }
 
