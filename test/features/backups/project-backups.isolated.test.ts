@@ -17,6 +17,7 @@ import { serveBackupParts } from "../../../src/features/backups/io/backup-sessio
 import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";
 import { noteReplacedData } from "../../../src/features/backups/io/note-replaced-data.ts";
 import { maxWholeBytes } from "../../../src/features/volumes/io/databases/sqlite-overlay.ts";
+import { Cell } from "../../../src/lib/index.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { stagedCopiesPath } from "../../../src/node/paths.ts";
 import { volume } from "../../api/server/admission/fixture.ts";
@@ -24,6 +25,7 @@ import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { web } from "../../scheduler/fake-cluster.ts";
 import { until } from "../../until.ts";
 import { FakePauses } from "../volumes/fake-pauses.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
@@ -230,6 +232,17 @@ t.test("a dump has the files of its rows, also those that are deleted while it r
   t.equal(pauses.b.count, 0);
 });
 
+t.test("the dump of a command keeps its files too, and no pause follows it", async (t) => {
+  const { backUp, pauses, expectAgreement, world, settle, mountpoint } = await arrange(t);
+  rmSync(`${mountpoint}/PG_VERSION`);
+  const volumes = { data: { coverage: { before: { command: "make-dump" } } } };
+  world.put({ ...world.state.services.get(web)?.spec, volumes });
+  settle();
+  await backUp();
+  expectAgreement(t);
+  t.strictSame([pauses.a.count, pauses.b.count], [0, 0]);
+});
+
 t.test("a coordinator that leaves in the pause leaves nothing paused or copied", async (t) => {
   const { backUp, pauses, restic, expectNoCopies } = await arrange(t);
   const cancel = new AbortController();
@@ -258,6 +271,12 @@ t.test("a token of another namespace backs up no more than the volume that it na
   t.strictSame(listTags("method"), ["paused"]);
 });
 
+t.test("a request for one node neither pauses nor backs up another", async (t) => {
+  const { backUp, listTags, pauses, a } = await arrange(t);
+  await backUp({ node: a.id });
+  t.strictSame([listTags("method"), pauses.b.count], [["paused"], 0]);
+});
+
 t.test("a backup that waits for a node says what that is doing", async (t) => {
   const { backUp, onB } = await arrange(t);
   await using other = onB.openPart(options);
@@ -271,7 +290,8 @@ t.test("a backup that waits for a node says what that is doing", async (t) => {
 t.test("one node coordinates the schedule, and another takes over while it is down", async (t) => {
   const { runSchedules, world, settle, onB, listTags } = await arrange(t);
   t.strictSame(await runSchedules(0), []);
-  t.strictSame(await runSchedules(dayMs), ["data", "uploads"], "the first backup");
+  t.strictSame(await runSchedules(dayMs, [onB]), [], "the second node leaves it to the first");
+  t.strictSame(await runSchedules(0), ["data", "uploads"], "the first backup");
   t.strictSame(await runSchedules(366 * dayMs), ["data", "uploads"]);
   world.setMember("a", "failed");
   settle();
@@ -280,6 +300,37 @@ t.test("one node coordinates the schedule, and another takes over while it is do
   settle();
   t.strictSame(await runSchedules(1), ["data", "uploads"], "a whole backup follows its return");
   t.equal(new Set(listTags("set")).size, 4);
+});
+
+t.test("a node steps in for data that a restore has filled before its first backup", async (t) => {
+  const { runSchedules, onB } = await arrange(t);
+  await runSchedules(0);
+  await onB.noteReplaced("uploads", options);
+  t.strictSame(await runSchedules(61_000, [onB]), ["data", "uploads"]);
+});
+
+t.test("a schedule asks a node of 0.6 for no backup that stops its tasks", async (t) => {
+  const { deps, world, settle, hostPath, runSchedules } = await arrange(t);
+  const state = {
+    get: () => ({ ...deps.state.get(), rules: 10 }),
+    subscribe: (listener: () => void) => deps.state.subscribe(listener),
+  };
+  const observations = new Cell({ ...world.observations, reports: new Map() });
+  const asked: string[] = [];
+  const onA = new NodeBackups({ ...deps, state, observations }, async function* (_node, request) {
+    asked.push(request.volume);
+    yield* [];
+  });
+  await runSchedules(0);
+  await runSchedules(dayMs, [onA]);
+  t.strictSame(asked.splice(0), ["uploads"]);
+  const rules = [
+    { name: hostPath, isOff: true as const },
+    { name: "uploads", stops: true as const },
+  ];
+  world.submit(update({ kind: "cover", rules }));
+  settle();
+  t.strictSame([await runSchedules(366 * dayMs, [onA]), asked], [["data"], []]);
 });
 
 t.test("a backup of the project follows an import", async (t) => {
