@@ -211,6 +211,11 @@ t.test("restic ignores the ctimes of links, unless a change shows in nothing els
   await until("the file times have advanced", () => Date.now() > releasedAtMs + 20);
   write("new");
   t.notOk(await ignoresCtime());
+  t.ok(await ignoresCtime());
+  restic.on("backup", "exit 1");
+  await backUp().catch(() => undefined);
+  restic.on("backup", printSummary);
+  t.notOk(await ignoresCtime(), "a backup that has failed has stored no change");
 });
 
 t.test("if one node's pause does not hold, the others' is not used either", async (t) => {

@@ -1,5 +1,5 @@
 import { execSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import t, { type Test } from "tap";
 import { linkFiles } from "../../../src/features/volumes/io/databases/link-files.ts";
 import { LinkMirror } from "../../../src/features/volumes/io/databases/link-mirror.ts";
@@ -38,7 +38,7 @@ function link(root: string, parent: string) {
     listContainers: async () => [],
     histories: new Map(),
   };
-  return linkFiles({ runtime: {}, clock, logger }, request, options);
+  return linkFiles({ runtime: {}, clock, logger, ...options }, request, options);
 }
 
 t.test("a pass follows the tree, or keeps what was deleted", async (t) => {
@@ -56,6 +56,50 @@ t.test("a pass writes through no symbolic link that a directory has replaced", a
   t.equal(update("rm -r entry; ln -s ../host entry", true), "entry:l");
   t.strictSame(readdirSync(host), []);
 });
+
+const hide = (name: string) =>
+  `touch -r ${name} ../time; echo 2 >${name}; touch -r ../time ${name}`;
+const changes = [
+  [":", false],
+  ["echo 2 >single; echo 22 >shared", false],
+  ["echo 1 >new; ln new also-new; rm single link", false],
+  ["mv single moved", false],
+  [hide("single"), true],
+  [hide("shared"), true],
+  [`${hide("single")}; ln single a; ln single z`, true],
+] as const;
+
+for (const [change, isHidden] of changes) {
+  for (const when of ["during", "after"]) {
+    t.test(`ctimes count if they alone show a change: "${change}" ${when} a backup`, async (t) => {
+      const { root, links } = arrange(
+        t,
+        "echo 1 | tee single shared; ln shared twin; ln -s x link",
+      );
+      let history: ReturnType<LinkMirror["release"]> | undefined;
+      // A change within one tick of the file system's clock has no time of its own.
+      const now = () => sh("touch ../now; stat -c %z ../now", root);
+      const run = (script: string) => {
+        for (const before = now(); now() === before;);
+        sh(script, root);
+      };
+      const backUp = (script?: string) => {
+        rmSync(links, { recursive: true });
+        const mirror = new LinkMirror({ root, links, history });
+        mirror.update({ settledBeforeMs: 0, keepsDeleted: false });
+        const { needsCtime } = mirror.summarize();
+        if (script) run(script);
+        history = mirror.release();
+        return needsCtime;
+      };
+      t.ok(backUp(), "nothing is known of the time before");
+      t.notOk(backUp(when === "during" ? change : undefined));
+      if (when === "after") run(change);
+      t.strictSame([backUp(), backUp()], [isHidden, false]);
+      t.equal(lstatSync(`${root}/twin`).nlink, 2, "the links are gone");
+    });
+  }
+}
 
 t.test("links keep owners, ACLs and attributes", { skip: lacksTools }, async (t) => {
   const root = shortDirectory(t);

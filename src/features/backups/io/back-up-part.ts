@@ -9,7 +9,7 @@ import {
   type ProjectData,
 } from "../../volumes/io/databases/capture-project.ts";
 import { type Copier, LocalParty } from "../../volumes/io/databases/copy-paused.ts";
-import type { LinkHistory } from "../../volumes/io/databases/link-mirror.ts";
+import type { LinkHistory } from "../../volumes/io/databases/ctime-log.ts";
 import {
   listWriters,
   listWritingContainers,
@@ -176,6 +176,8 @@ export class BackupPart implements Participant {
       const intact = whileIntact(deps, [volume], { signal: abortOnDispose(this.#held) });
       const signal = AbortSignal.any([options.signal, intact]);
       const last = this.#memory.links.get(volume);
+      // If this backup fails, the next is compared with the last, and its history has a gap.
+      this.#memory.links.delete(volume);
       const histories = last && last.id === prepared.parent ? last.byRoot : new Map();
       const data = { ...(await describeLiveData(deps, member, options)), histories };
       this.#volumes = [...this.#volumes, { batch, prepared, data, signal }];

@@ -13,6 +13,7 @@ import {
   describeInPlace,
 } from "./capture-databases.ts";
 import { type Copier, findPauseRefusal } from "./copy-paused.ts";
+import type { LinkHistory } from "./ctime-log.ts";
 import {
   groupDatabases,
   type InspectedData,
@@ -20,7 +21,6 @@ import {
   listOtherData,
 } from "./group-databases.ts";
 import { type LinkedFiles, linkFiles } from "./link-files.ts";
-import type { LinkHistory } from "./link-mirror.ts";
 import { type LiveData, listWritingContainers } from "./live-data.ts";
 import { isSmall } from "./sqlite-overlay.ts";
 import { type StagedCopy, stageFiles } from "./staging.ts";

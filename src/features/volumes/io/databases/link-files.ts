@@ -15,7 +15,8 @@ import {
   repeatPass,
   settleMs,
 } from "./copy-paused.ts";
-import type { LinkedTree, LinkHistory } from "./link-mirror.ts";
+import type { LinkHistory } from "./ctime-log.ts";
+import type { LinkedTree } from "./link-mirror.ts";
 import { createStagingDirectory, outsideLinkName } from "./staging.ts";
 
 type Request = {
@@ -43,24 +44,26 @@ const keepIntervalMs = 100;
 
 /** Makes the first pass. @throws Error if the files cannot be linked. */
 export async function linkFiles(
-  { clock }: PauseDeps,
+  deps: PauseDeps & Abortable,
   { parent, trees, listContainers, histories }: Request,
   options: Abortable,
 ): Promise<LinkedFiles> {
   await using held = new AsyncDisposableStack();
-  const hashes = new Map<string, Uint32Array>();
+  const { clock } = deps;
   const earlier = new Map(histories);
   histories.clear();
-  held.defer(() => {
-    const releasedAtMs = Date.now();
-    for (const [root, own] of hashes) histories.set(root, { hashes: own, releasedAtMs });
-  });
   const base = await createBase(await createStagingDirectory(parent, held), trees[0]?.root ?? "");
   const linked = trees.map(({ root, except }) => {
     return { root, except, links: base + root, history: earlier.get(root) };
   });
   const { startLinkThread } = await import("./mirror-thread.ts");
   const thread = held.use(startLinkThread(linked));
+  let isFinished = false;
+  held.defer(async () => {
+    // The backup has ended by now. Without a history, the next one reads all files.
+    const released = isFinished ? await thread.call("release", deps).catch(() => []) : [];
+    for (const [root, history] of released) histories.set(root, history);
+  });
   const turn = new Semaphore(1);
   let keeping: Promise<void> | undefined;
   const update = async (isFinal = false) => {
@@ -79,12 +82,11 @@ export async function linkFiles(
     done.abort();
     if (keeping !== undefined) await update();
     const summaries = await thread.call("summarize", options);
-    await thread[Symbol.asyncDispose]();
     for (const [index, { root, links }] of linked.entries()) {
-      const { directories = [], hashes: own = new Uint32Array() } = summaries[index] ?? {};
+      const { directories = [] } = summaries[index] ?? {};
       await copyDirectoryAttributes({ root, copy: links }, directories, options);
-      hashes.set(root, own);
     }
+    isFinished = true;
     return { needsCtime: summaries.some(({ needsCtime }) => needsCtime) };
   };
   await update();

@@ -9,22 +9,13 @@ import {
   lstatSync,
   mkdirSync,
   rmSync,
+  statSync,
+  unlinkSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { crc32 } from "node:zlib";
+import { CtimeLog, type LinkHistory } from "./ctime-log.ts";
 import { stampOf } from "./tree-listing.ts";
 import { listNames, pathIn, pin, requireShallow, unlessReplaced } from "./walk-tree.ts";
-
-/**
- * A link changes a file's ctime, so restic has to ignore those, or it reads every file again. This
- * is what shows the next backup whether that would hide a change.
- */
-export type LinkHistory = {
-  /** Sorted hashes of what restic still compares: each file's path, inode, size and mtime. */
-  readonly hashes: Uint32Array;
-  /** When the links were gone; wall clock. */
-  readonly releasedAtMs: number;
-};
 
 export type LinkedTree = {
   readonly root: string;
@@ -50,23 +41,23 @@ type Directory = {
   readonly children: Map<string, Directory>;
 };
 
-/** File times lag the clock by up to this much. */
-const tickMs = 10;
-
 /** The mirror's calls block, so it belongs in a thread of its own. */
 export class LinkMirror {
   readonly #tree: LinkedTree;
   readonly #except: ReadonlySet<string>;
   readonly #root: Directory = { children: new Map() };
-  readonly #startMs = Date.now();
-  readonly #hashes: number[] = [];
-  #hasHiddenChange = false;
+  readonly #log: CtimeLog;
 
   constructor(tree: LinkedTree) {
     this.#tree = tree;
     this.#except = new Set(tree.except);
+    this.#log = new CtimeLog(tree.history);
     mkdirSync(dirname(tree.links), { recursive: true });
     mkdirSync(tree.links);
+  }
+
+  get root(): string {
+    return this.#tree.root;
   }
 
   /** Lists only the directories that have changed. */
@@ -76,11 +67,22 @@ export class LinkMirror {
   }
 
   summarize() {
-    return {
-      directories: [...listDirectories("", this.#root)],
-      hashes: Uint32Array.from(this.#hashes).sort(),
-      needsCtime: this.#tree.history === undefined || this.#hasHiddenChange,
-    };
+    return { directories: [...listDirectories("", this.#root)], needsCtime: this.#log.needsCtime };
+  }
+
+  /** Removes the links to files. */
+  release(): LinkHistory {
+    const { links } = this.#tree;
+    for (const directory of listDirectories("", this.#root)) {
+      for (const name of listNames(pathIn(links, directory))) {
+        const path = `${directory}/${name}`;
+        using file = pin(pathIn(links, path));
+        if (file === undefined || file.stats.isDirectory()) continue;
+        unlinkSync(pathIn(links, path));
+        this.#log.noteRemoval(path, file.stats, statSync(file.path, { bigint: true }));
+      }
+    }
+    return this.#log.toHistory();
   }
 
   /** Returns false if it is gone. */
@@ -122,24 +124,14 @@ export class LinkMirror {
         mkdirSync(link);
         children.set(name, { children: new Map() });
       } else {
-        this.#noteFile(`${path}/${name}`, stats);
         unlessReplaced(() => linkSync(at, link));
+        const linked = inspect(link);
+        if (linked) this.#log.noteLink(`${path}/${name}`, stats, linked);
       }
     }
     if (pass.keepsDeleted) return;
     const current = new Set(names);
     for (const name of listNames(pathIn(links, path))) if (!current.has(name)) remove(name);
-  }
-
-  #noteFile(path: string, { ino, size, mtimeNs, ctimeMs }: BigIntStats): void {
-    const hash = crc32(`${path} ${ino} ${size} ${mtimeNs}`);
-    this.#hashes.push(hash);
-    const { history } = this.#tree;
-    if (history === undefined) return;
-    // A later time may be from the link to another name of the file.
-    const wasTouched =
-      Number(ctimeMs) > history.releasedAtMs && Number(ctimeMs) < this.#startMs - tickMs;
-    if (wasTouched && includesSorted(history.hashes, hash)) this.#hasHiddenChange = true;
   }
 }
 
@@ -150,14 +142,4 @@ function inspect(at: Buffer): BigIntStats | undefined {
 function* listDirectories(path: string, { children }: Directory): Generator<string> {
   yield path;
   for (const [name, child] of children) yield* listDirectories(`${path}/${name}`, child);
-}
-
-function includesSorted(values: Uint32Array, value: number): boolean {
-  let [low, high] = [0, values.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((values[middle] ?? 0) < value) low = middle + 1;
-    else high = middle;
-  }
-  return values[low] === value;
 }

@@ -96,6 +96,7 @@ function createLinkCommands(trees: readonly LinkedTree[]) {
       for (const mirror of mirrors) mirror.update(pass);
     },
     summarize: () => mirrors.map((mirror) => mirror.summarize()),
+    release: () => mirrors.map((mirror) => [mirror.root, mirror.release()] as const),
   };
 }
 
