@@ -70,14 +70,20 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
 type Command = NonNullable<BackupView["command"]>;
 
 function toCommandTags(command: Command) {
-  const { bytes } = command;
-  return { ...pickCommandTexts(command), ...(bytes !== undefined && { dumpBytes: String(bytes) }) };
+  const { bytes, snapshot } = command;
+  return {
+    ...pickCommandTexts(command),
+    ...(bytes !== undefined && { dumpBytes: String(bytes) }),
+    ...(snapshot && { dumpSnapshot: snapshot }),
+  };
 }
 
-function parseCommandTags({ task, container, dump, limit, dumpBytes }: RepositorySnapshot["tags"]) {
+function parseCommandTags(tags: RepositorySnapshot["tags"]) {
+  const { task, container, dump, limit, dumpBytes, dumpSnapshot = "" } = tags;
   if (!task) return {};
   const size = Number.isFinite(Number(dumpBytes)) && { bytes: Number(dumpBytes) };
-  return { command: { ...pickCommandTexts({ task, container, dump, limit }), ...size } };
+  const separate = /^[\da-f]+$/.test(dumpSnapshot) && { snapshot: dumpSnapshot };
+  return { command: { ...pickCommandTexts({ task, container, dump, limit }), ...size, ...separate } };
 }
 
 function pickCommandTexts({ task, container, dump, limit }: Command) {

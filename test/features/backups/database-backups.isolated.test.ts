@@ -27,7 +27,8 @@ import { until } from "../../until.ts";
 import { FakePauses } from "../volumes/fake-pauses.ts";
 import { archiveOf } from "../volumes/volume-fixture.ts";
 import { createBackedUpNode, options } from "./backed-up-node.ts";
-import { printSummary } from "./scripted-restic.ts";
+import { limitFreeSpace } from "./free-space.ts";
+import { printSummary, storedId } from "./scripted-restic.ts";
 
 /**
  * The volume `data` holds PostgreSQL, whose log is in a host path. Their `rows` say when they were
@@ -62,8 +63,11 @@ async function arrange(t: Test) {
     "backup",
     `for last; do :; done; cat "$last/rows" >>${restic.address}/read; ${printSummary}`,
   );
-  const engine = { commands: [] as string[], exitCode: 0 };
-  const program = (command: MemoryCommand) => command.exit(engine.exitCode);
+  const engine = {
+    commands: [] as string[],
+    exitCode: 0,
+    program: (command: MemoryCommand) => command.exit(engine.exitCode),
+  };
   const toContainer = (taskId: Container["taskId"]): Container => {
     const state = { kind: "running", startedAtMs: 0 } as const;
     return { id: taskId, taskId, labels: {}, state, endpoints: [], hostPorts: [] };
@@ -74,7 +78,7 @@ async function arrange(t: Test) {
     files: { stat: async () => ({ kind: "file", bytes: 999 }) },
     openExec: async (...[, request, { signal }]: Parameters<typeof deps.runtime.openExec>) => {
       engine.commands.push(request.argv.join(" "));
-      return new MemorySession(request, program, signal);
+      return new MemorySession(request, engine.program, signal);
     },
   });
   // The delays between attempts are skipped.
@@ -208,6 +212,34 @@ t.test(
     t.strictSame(restic.callsOf("backup"), []);
   },
 );
+
+for (const room of ["a copy", "the dump"]) {
+  t.test(`without room for ${room}, the dump goes to the repository, if it is whole`, async (t) => {
+    const { backUp, pauses, restic, engine, row } = await arrange(t);
+    const disk = limitFreeSpace(t, room === "a copy" ? 0 : 2 ** 40);
+    pauses.isPossible = room === "a copy";
+    const stored = `${restic.address}/stored`;
+    restic.on("backup", `case $* in *--stdin*) cat >${stored};; esac; ${printSummary}`);
+    let keptLength = Infinity;
+    engine.program = ({ request: { argv, stdin }, print, exit, onInputEnd }) => {
+      if (argv[0] === "rm") return exit(0);
+      disk.freeBytes = 0;
+      if (!stdin) return;
+      const output = `rows${argv[3]}`;
+      for (const letter of output.slice(0, keptLength)) void print("stdout", letter);
+      if (keptLength < output.length) exit(0);
+      else onInputEnd(() => exit(0));
+    };
+    await backUp();
+    t.equal(readFileSync(stored, "utf8"), "rows");
+    t.equal(engine.commands.filter((line) => line.includes("pg_dumpall")).length, room === "a copy" ? 1 : 2);
+    t.match(restic.callsOf("backup --json --host=data "), [`dumpSnapshot=${storedId}`]);
+    t.has(row(), { state: "backed_up", method: "dump" });
+    keptLength = 20;
+    await t.rejects(backUp(), /has ended before the dump was complete/);
+    t.equal(restic.callsOf("backup --json --host=data ").length, 1);
+  });
+}
 
 t.test("a dump is written by the database, not by a service that only reads it", async (t) => {
   const { backUp, pauses, world, settle, restic } = await arrange(t);

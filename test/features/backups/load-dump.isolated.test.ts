@@ -1,6 +1,7 @@
 // The dump in a backup: when it takes the place of the files, and when a restore may go on.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
 import {
@@ -15,7 +16,10 @@ import type { RestoredData } from "../../../src/model/state/backups/restore-reco
 import { allStorageMounts, type Observations } from "../../../src/model/state/index.ts";
 import { restoreOf } from "../../model/state/restore-records.ts";
 import { web } from "../../scheduler/fake-cluster.ts";
+import { download } from "../../../src/features/backups/io/download.ts";
 import { createBackedUpNode, options } from "./backed-up-node.ts";
+import { limitFreeSpace } from "./free-space.ts";
+import { fail } from "./scripted-restic.ts";
 
 type Dump = RestoredData["dump"];
 type Answer = { readonly status: number; readonly output: string };
@@ -28,11 +32,16 @@ const postgresDump = { type: "postgres", file: "dump.sql" } as const;
 async function arrange(t: Test, ...answers: Answer[]) {
   const node = await createBackedUpNode(t);
   const { deps, world } = node;
-  const engine = { commands: 0, isRunning: true };
-  const answer = ({ print, exit }: MemoryCommand) => {
+  const engine = { commands: 0, isRunning: true, input: "" };
+  const answer = ({ request, print, exit, onInput, onInputEnd }: MemoryCommand) => {
     const { status = 0, output = "" } = answers[engine.commands] ?? {};
     engine.commands += 1;
-    void print("stderr", output).then(() => exit(status));
+    const end = () => void print("stderr", output).then(() => exit(status));
+    onInput((text) => {
+      engine.input += text;
+    });
+    if (request.stdin) onInputEnd(end);
+    else end();
   };
   Object.assign(deps.runtime, {
     list: async () =>
@@ -46,11 +55,14 @@ async function arrange(t: Test, ...answers: Answer[]) {
   const sleep: typeof deps.clock.sleep = async (ms, waiting) => {
     if (ms > 2_000) return await deps.clock.sleep(ms, waiting);
     monotonicMs += ms;
+    await setImmediate(undefined, waiting);
   };
   const hurried = { ...deps, clock: { ...deps.clock, sleep, monotonic: () => monotonicMs } };
-  const run = (step: typeof awaitConnections, dump?: Dump) => {
+  const run = (step: typeof loadDump, dump?: Dump) => {
     const restore = restoreOf("shop", { volume: "data", service: web, ...(dump && { dump }) });
-    return step(hurried, { restore, data: restore.data[0] }, options);
+    const backup = { ...node.backup, command: { task: web, snapshot: "d1" } };
+    const source = { access: node.spec, backup };
+    return step(hurried, { restore, data: restore.data[0], source, author: "" }, options);
   };
   const write = (name: string, text: string) => writeFileSync(`${node.mountpoint}/${name}`, text);
   const read = (name: string) => readFileSync(`${node.mountpoint}/${name}`, "utf8");
@@ -66,6 +78,8 @@ t.test("a dump is planned only if it is in the volume, and can replace the files
     return planDump(world.state, mount, own, [own]);
   };
   t.strictSame(plan("postgres", "/data/dump.sql"), postgresDump);
+  const apart = { ...backup, database: "postgres", command: { task: web, dump: "/data/d", snapshot: "d1" } };
+  t.has(planDump(world.state, mount, apart, [apart]), { isSeparate: true });
   t.equal(plan("postgres", "/host/dump.sql"), undefined, "it is in another volume");
   t.strictSame(plan("sqlite", "/data/copy"), sqliteCopy);
   t.equal(plan("sqlite", "/data/dump.sql"), undefined, "SQL cannot replace a SQLite file");
@@ -102,6 +116,35 @@ t.test("the restored files stay if their dump is missing", async (t) => {
   write("PG_VERSION", "17");
   await t.rejects(run(prepareDump, postgresDump), /lacks its dump dump.sql/);
   t.equal(read("rows"), "present");
+});
+
+t.test("a separate dump is loaded from the repository, unless that fails", async (t) => {
+  const { run, write, engine, restic, mountpoint } = await arrange(t);
+  const dump = { ...postgresDump, isSeparate: true } as const;
+  write("PG_VERSION", "17");
+  restic.on("dump", 'printf "rows of $3"');
+  for (const step of [prepareDump, loadDump]) await run(step, dump);
+  t.strictSame([existsSync(`${mountpoint}/rows`), engine.input], [false, "rows of d1"]);
+  restic.on("dump", `printf rows; ${fail("damaged pack")}`);
+  await t.rejects(run(loadDump, dump), /was not loaded.*damaged pack/);
+});
+
+t.test("a load ends before it fills the disk", async (t) => {
+  const { run, restic } = await arrange(t);
+  restic.on("dump", "exec tail -f /dev/null");
+  limitFreeSpace(t, 0);
+  await t.rejects(run(loadDump, { ...postgresDump, isSeparate: true }), /must stay free/);
+});
+
+t.test("a separate dump that is not loaded becomes a file of the volume", async (t) => {
+  const { deps, spec, backup, restic, root } = await arrange(t);
+  restic.on("restore", 'mkdir "$target/data"; ln -s ../outside "$target/data/skein-backup.dump"');
+  restic.on("dump", "printf rows");
+  const command = { task: web, dump: "/data/skein-backup.dump", snapshot: "d1" };
+  const request = { volume: "copy", access: spec, replace: false, author: "" };
+  await using files = await download(deps, { ...request, backup: { ...backup, command } }, root, options);
+  t.equal(readFileSync(`${files.root}/data/skein-backup.dump`, "utf8"), "rows");
+  t.notOk(existsSync(`${files.root}/outside`), "no link is followed");
 });
 
 t.test("the copy of a SQLite file replaces it, and needs no server", async (t) => {

@@ -14,8 +14,7 @@ t.test("a cancelled dump of PostgreSQL ends, and leaves no killed orphan", async
   const directory = t.testdir();
   const programs = {
     psql: "echo on",
-    pg_dumpall: `[ "$4" != -f ] || exec >"$5"
-(while echo row; do sleep 0.02; done) 2>/dev/null
+    pg_dumpall: `(while echo row; do sleep 0.02; done) 2>/dev/null
 : >"$REAPED"`,
   };
   for (const [name, script] of Object.entries(programs))

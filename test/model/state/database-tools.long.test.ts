@@ -74,8 +74,9 @@ async function start(t: Test, { target, image, variables = [], command = [], ini
     sh,
     text: (script: string) => String(sh(script)).trim(),
     dump() {
-      const limit = findDumpLimit(String(must(dumpCommand(target, "/tmp/a dump"))));
-      return { limit, content: sh("cat '/tmp/a dump'") };
+      const { status, output } = exec(dumpCommand(target, "/tmp/a dump"));
+      if (status !== 0) throw new Error(`Status ${status}: ${output}`);
+      return { limit: findDumpLimit(output), content: sh("cat '/tmp/a dump'") };
     },
     load: (content: Buffer) => must(loadCommand(target), content),
     /** The output of a load that fails. */
@@ -181,7 +182,7 @@ for (const [image, dumper] of [
       source.sh(
         `${root} 'drop table seeds; create table posts (b blob); insert into posts values (0x00ff0a)'`,
       );
-      t.match(findDumpLimit(String(source.must(dumpAsUser))), /no accounts/);
+      t.match(findDumpLimit(source.exec(dumpAsUser).output), /no accounts/);
       const asUser = source.sh("cat /tmp/user.sql");
       const plain = source.sh(`MYSQL_PWD=root ${dumper} -u root --single-transaction blog | gzip`);
 

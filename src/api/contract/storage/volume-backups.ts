@@ -58,6 +58,8 @@ export const backupViewSchema = z.object({
       dump: z.string().optional(),
       /** The size of that file. Absent in backups of version 0.5. */
       bytes: z.number().optional(),
+      /** Set if the volume had no room for that file: the id of the restic snapshot that has it. */
+      snapshot: z.hex().optional(),
       /** A sentence on what the dump does not guarantee. */
       limit: z.string().optional(),
     })

@@ -19,7 +19,10 @@ import { runBackupCommand } from "../../volumes/io/databases/run-backup-command.
 import { saveRedis } from "../../volumes/io/databases/save-redis.ts";
 import type { BackupCommand, BackupReply, Participant } from "../backup-protocol.ts";
 import { type Batch, batchesOn } from "../batches.ts";
-import { type Moment, readMoment } from "../order.ts";
+import { type Moment, readMoment, toOrderTags } from "../order.ts";
+import { separateDumpMinVersion, toDumpLabels } from "../separate-dumps.ts";
+import { clusterVersionOf } from "../../../model/state/index.ts";
+import type { StoreDump } from "../../volumes/io/databases/dump-database.ts";
 import {
   describeFailure,
   type Prepared,
@@ -82,6 +85,9 @@ export class BackupPart implements Participant {
     this.#capture = new ProjectCapture(deps, {
       held: this.#held,
       onStep: (step, volume) => options.report({ step, volume }),
+      ...(clusterVersionOf(deps.state.get()) >= separateDumpMinVersion && {
+        storeDump: (volume, read) => this.#storeDump(volume, read),
+      }),
       signal: options.signal,
     });
   }
@@ -235,6 +241,15 @@ export class BackupPart implements Participant {
     );
     this.#party = new LocalParty(this.#deps, [...copiers, ...pools]);
     return {};
+  }
+
+  async #storeDump(...[volume, read]: Parameters<StoreDump>): ReturnType<StoreDump> {
+    const own = this.#volumes.find(({ prepared }) => prepared.volume === volume);
+    assert(own, "only the volumes of this backup are dumped");
+    const { repository, labels, earlier } = own.prepared;
+    const moment = readMoment(this.#deps);
+    const dumpLabels = toDumpLabels({ ...labels, ...moment }, toOrderTags(earlier, moment));
+    return await repository.write(dumpLabels, read, own);
   }
 
   /** A copy that fails here is made again, or replaced by a dump, without the others. */

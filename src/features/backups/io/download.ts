@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
-import { mkdir, mkdtempDisposable, rename } from "node:fs/promises";
+import { chown, mkdir, mkdtempDisposable, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
-import { type Abortable, abortOnDispose } from "../../../lib/index.ts";
+import { type Abortable, abortOnDispose, assert } from "../../../lib/index.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
+import { dumpName } from "../../volumes/io/databases/dump-database.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { listDumpedPaths, maxMarkerDepth } from "./databases/dumped-files.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
@@ -78,7 +79,10 @@ async function fetchFiles(
   const directory = dirname(target);
   const { volume, access, backup, replace, downloaded } = request;
   const { repository } = access;
-  const { bytes = 0 } = backup;
+  const { dump } = request;
+  // A separate dump that nothing is going to load becomes a file, as any other.
+  const separate = dump === undefined && backup.command?.snapshot ? backup.command : undefined;
+  const bytes = (backup.bytes ?? 0) + (separate?.bytes ?? 0);
   const keepsFiles = downloaded !== undefined;
   if (replace && !request.deletesFirst)
     await requireRoom(deps, { volume, repository, directory, bytes, keepsFiles }, options);
@@ -90,12 +94,20 @@ async function fetchFiles(
     : [watchRoom(deps, directory, { signal: abortOnDispose(watching) })];
   const signal = AbortSignal.any([options.signal, ...lowSpace]);
   const opened = await openRepository(deps, access, options);
-  const { dump } = request;
   const excluded =
     dump === undefined || hasManifest(backup)
       ? []
       : listDumpedPaths(await opened.listPaths(backup.id, maxMarkerDepth + 1, { signal }), dump);
   await opened.restore(backup.id, target, { signal, excluded });
+  if (separate?.snapshot === undefined) return;
+  const { parts } = await readLayout(backup, target);
+  const part = parts.find((each) => each.target === dirname(separate.dump ?? "")) ?? parts[0];
+  assert(part, "a backup with a dump has a volume");
+  const file = join(part.path, dumpName);
+  await rm(file, { force: true });
+  await opened.read(separate.snapshot, (input) => writeFile(file, input, { flag: "wx", mode: 0o600 }), { signal });
+  const { uid, gid } = await stat(part.path);
+  await chown(file, uid, gid);
 }
 
 export async function removeTree(path: string, { signal }: Abortable): Promise<void> {

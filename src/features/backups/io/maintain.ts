@@ -16,6 +16,7 @@ import {
   retentionsOf,
 } from "../repository-users.ts";
 import { planExpiry, type SeriesRetention } from "../retention.ts";
+import { listUnusedDumps } from "../separate-dumps.ts";
 import { parseVolumeBackups } from "../volume-snapshot.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { lockForMaintenance } from "./lock-repository.ts";
@@ -134,10 +135,8 @@ async function prune(deps: BackupDeps, run: Run, options: Abortable) {
   const snapshots = await listVerified(deps, run, options);
   // The check and the listing may have taken hours.
   if (deps.expiryClock.findDoubt() !== undefined) return;
-  await repository.forget(
-    findExpired(snapshots, retentionsOf(users, deps.expiryClock.now())),
-    options,
-  );
+  const expired = findExpired(snapshots, retentionsOf(users, deps.expiryClock.now()));
+  await repository.forget([...expired, ...listUnusedDumps(snapshots, expired)], options);
   await repository.prune(options);
 }
 

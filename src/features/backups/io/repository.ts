@@ -232,11 +232,12 @@ export class Repository {
   async read<Result>(
     id: string,
     parse: (bytes: AsyncIterable<Uint8Array>) => Promise<Result>,
-    { signal }: Abortable,
+    { signal, stallMs = defaultStallMs }: Abortable & { readonly stallMs?: number },
   ): Promise<Result> {
     const { promise, resolve } = Promise.withResolvers<Result>();
     await this.#run(["dump", "--no-lock", id, `/${streamName}`], {
       consume: (bytes) => parse(bytes).then(resolve),
+      stallMs,
       signal,
     });
     return await promise;

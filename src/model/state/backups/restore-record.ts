@@ -58,6 +58,8 @@ const restoredDataSchema = z.object({
       /** For anonymous volumes, where the one with the dump is mounted. */
       target: name.optional(),
       container: name.optional(),
+      /** It is not among the files, and is loaded straight from the repository. */
+      isSeparate: flag,
     })
     .optional(),
 });

@@ -31,8 +31,8 @@ export class DatabaseHost {
   }
 
   /** Boots a host that has these images, and no daemon yet. */
-  static async boot(t: TestScope, images: readonly string[]): Promise<DatabaseHost> {
-    const hosts = await TestHosts.start(1);
+  static async boot(t: TestScope, images: readonly string[], options: { diskSize?: string } = {}): Promise<DatabaseHost> {
+    const hosts = await TestHosts.start(1, options);
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const host = new DatabaseHost(t, hosts);
     const archive = join(host.directory, "image.tar");

@@ -7,7 +7,7 @@ import { HookExitError, runHook } from "../../../../agent/hooks.ts";
 import { containerLabels } from "../../../../agent/runtime/index.ts";
 import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
 import { ApiError } from "../../../../api/contract/index.ts";
-import { type Abortable, backoffMs, codeOf, messageOf } from "../../../../lib/index.ts";
+import { type Abortable, abortOnDispose, backoffMs, codeOf, messageOf } from "../../../../lib/index.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
 import { backupCommandOf } from "../../../../model/state/backups/backup-command.ts";
 import {
@@ -20,7 +20,9 @@ import { findDatabases } from "../../../volumes/io/databases/find-database.ts";
 import { BackupError } from "../../errors.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
 import { markers, maxMarkerDepth, selectOutermost } from "./dumped-files.ts";
-import { emptyDirectory, findScratchPath, listRoots, type Subject } from "./restore-files.ts";
+import { emptyDirectory, findScratchPath, listRoots, type SourcedSubject, type Subject } from "./restore-files.ts";
+import { watchRoom } from "../restore-room.ts";
+import { openRepository } from "../open-repository.ts";
 
 const probeBackoff = { initialMs: 250, maxMs: 2_000 };
 const probeTimeoutMs = 30_000;
@@ -34,22 +36,17 @@ export async function prepareDump(deps: BackupDeps, subject: Subject, options: A
   const { restore, data } = subject;
   const { dump } = data;
   if (dump === undefined) return;
-  const roots = await listRoots(deps, data, options);
-  const root = roots.find(({ target }) => target === dump.target)?.path;
-  const path = root && (await findRegularFile(root, dump.file));
-  if (!root || !path)
-    throw new BackupError(
-      "invalid",
-      `Backup ${data.id} lacks its dump ${dump.file}. Choose another.`,
-    );
-  const saved = await findScratchPath(deps, subject, "dump", options);
-  await runProgram(["mv", "--no-target-directory", path, saved], options);
-  if (dump.type === "sqlite")
-    return await replaceSqliteFile(
-      await findSqliteFile(deps, subject, root, options),
-      saved,
-      options,
-    );
+  if (!dump.isSeparate) {
+    const roots = await listRoots(deps, data, options);
+    const root = roots.find(({ target }) => target === dump.target)?.path;
+    const path = root && (await findRegularFile(root, dump.file));
+    if (!root || !path) throw describeMissingDump(data);
+    const saved = await findScratchPath(deps, subject, "dump", options);
+    await runProgram(["mv", "--no-target-directory", path, saved], options);
+    if (dump.type === "sqlite")
+      await replaceSqliteFile(await findSqliteFile(deps, subject, root, options), saved, options);
+  }
+  if (dump.type === "sqlite") return;
   const own = restore.data.filter(
     ({ service, slot }) => service === data.service && slot === data.slot,
   );
@@ -73,6 +70,10 @@ export async function prepareDump(deps: BackupDeps, subject: Subject, options: A
       await runProgram(["sync", "-f", top], options);
     }
   }
+}
+
+function describeMissingDump({ id, dump }: Subject["data"]): BackupError {
+  return new BackupError("invalid", `Backup ${id} lacks its dump ${dump?.file}. Choose another.`);
 }
 
 /** Follows no link, because a task has written these files. */
@@ -166,24 +167,45 @@ async function findServerType(deps: BackupDeps, { data }: Subject, options: Abor
   return undefined;
 }
 
-export async function loadDump(deps: BackupDeps, subject: Subject, { signal, report }: Reporting) {
+export async function loadDump(deps: BackupDeps, subject: SourcedSubject, { signal, report }: Reporting) {
   const { volume, service, dump } = subject.data;
   if (dump === undefined || dump.type === "sqlite") return;
   const id = await findContainer(deps, subject, { signal });
   if (id === undefined) throw new BackupError("conflict", `${service} is not running.`);
   report({ step: "loading", volume });
-  const path = await findScratchPath(deps, subject, "dump", { signal });
-  await using input = createReadStream(path);
   const hook = { command: loadCommand(dump), environment: {} };
-  await runHook(deps, id, hook, { timeoutMs: loadTimeoutMs, signal, input }).catch(
-    (error: unknown) => {
-      signal.throwIfAborted();
-      throw new BackupError(
-        "conflict",
-        `The dump was not loaded into ${service}. ${messageOf(error)}`,
-      );
-    },
-  );
+  using watching = new DisposableStack();
+  // A pool grows by itself.
+  const roots = deps.local.isPooled(volume) ? [] : await listRoots(deps, subject.data, { signal });
+  const lowSpace = roots.map(({ path }) => watchRoom(deps, path, { signal: abortOnDispose(watching) }));
+  const options = { signal: AbortSignal.any([signal, ...lowSpace]) };
+  const load = (input: AsyncIterable<Uint8Array>) =>
+    runHook(deps, id, hook, { ...options, timeoutMs: loadTimeoutMs, input });
+  await readDump(deps, subject, load, options).catch((error: unknown) => {
+    signal.throwIfAborted();
+    throw new BackupError(
+      "conflict",
+      `The dump was not loaded into ${service}. ${messageOf(error)}`,
+    );
+  });
+}
+
+async function readDump(
+  deps: BackupDeps,
+  subject: SourcedSubject,
+  load: (input: AsyncIterable<Uint8Array>) => Promise<unknown>,
+  options: Abortable,
+): Promise<void> {
+  const { data, source } = subject;
+  if (!data.dump?.isSeparate) {
+    await using input = createReadStream(await findScratchPath(deps, subject, "dump", options));
+    return void (await load(input));
+  }
+  const id = source?.backup.command?.snapshot;
+  if (source === undefined || id === undefined) throw describeMissingDump(data);
+  const repository = await openRepository(deps, source.access, options);
+  // The database reads nothing while it builds an index.
+  await repository.read(id, load, { signal: options.signal, stallMs: loadTimeoutMs });
 }
 
 function findTask({ state, observations, self }: BackupDeps, { data }: Subject) {

@@ -23,7 +23,7 @@ export function planDump(
   siblings: readonly BackupView[],
 ): RestoredData["dump"] {
   const type = findInconsistentType(siblings);
-  const { dump: path, container } = command ?? {};
+  const { dump: path, container, snapshot } = command ?? {};
   if (type === undefined || path === undefined) return undefined;
   // Only a copy of the file can replace it while the application is stopped.
   if (type === "sqlite" && /\.(?:sql|gz|zst|xz|bz2)$/.test(path)) return undefined;
@@ -36,6 +36,7 @@ export function planDump(
     file: posix.join(place.subpath ?? "", posix.relative(place.target, path)),
     ...(mount.kind === "image" && { target: place.target }),
     ...(container && { container }),
+    ...(snapshot && { isSeparate: true }),
   };
 }
 

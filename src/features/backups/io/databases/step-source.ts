@@ -18,8 +18,9 @@ type Place = Subject & { readonly node: ClusterNode };
 export async function findStepSource(context: BackupContext, request: Request, place: Place) {
   const { step, attempt, position } = request.body;
   const { restore, data } = place;
-  if (data.repository !== undefined && (step === "download" || step === "replace"))
-    return await findBackup(context, request, place);
+  const readsBackup =
+    step === "download" || step === "replace" || (step === "load" && data.dump?.isSeparate);
+  if (data.repository !== undefined && readsBackup) return await findBackup(context, request, place);
   if (step !== "revert" || !data.savedAs || !isDeletedFirst(restore, data)) return undefined;
   const own = { ...request, body: { step, attempt, position } };
   const saved = { ...data, ...data.savedAs, source: data.volume };

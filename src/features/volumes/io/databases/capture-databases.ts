@@ -1,13 +1,13 @@
 // Prepares the data of running databases for a backup or an export. See docs/design/storage.md.
 
 import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
-import { type Abortable, messageOf } from "../../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf } from "../../../../lib/index.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
 import { stagedCopiesPath } from "../../../../node/paths.ts";
 import { pauseLimitMs, pauseTogether } from "../../pause-together.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
 import { LocalParty } from "./copy-paused.ts";
-import { canDump, dumpDatabase } from "./dump-database.ts";
+import { canDump, dumpDatabase, type StoreDump } from "./dump-database.ts";
 import {
   type DatabaseGroup,
   groupDatabases,
@@ -45,6 +45,8 @@ export type CaptureOptions = Abortable & {
   /** Takes what deletes the copies and dumps. */
   readonly held: AsyncDisposableStack;
   readonly onStep?: (step: "staging" | "dumping", volume: string) => void;
+  /** Takes a dump that has no room in its volume. */
+  readonly storeDump?: StoreDump;
 };
 
 /** Data with a dump of the operator's needs no copy, and gets one only if that is cheap. */
@@ -90,6 +92,7 @@ export class DatabaseCapture {
   #staged: StagedCopy | undefined;
   /** Why it has no copy. */
   #cause: string | undefined;
+  #lacksRoom = false;
   #dump: ((volume: string) => Partial<Capture>) | undefined;
 
   private constructor(deps: VolumeDeps, group: DatabaseGroup, options: CaptureOptions) {
@@ -166,6 +169,7 @@ export class DatabaseCapture {
     } catch (error) {
       this.#options.signal.throwIfAborted();
       this.#cause = messageOf(error).replace(/\.?$/, ".");
+      this.#lacksRoom = codeOf(error) === "too_large";
       const volumes = this.group.members.map(({ volume }) => volume);
       this.#deps.logger.warn({ volumes, cause: this.#cause }, "cannot copy a database in a pause");
       await this.#staged?.[Symbol.asyncDispose]();
@@ -175,7 +179,8 @@ export class DatabaseCapture {
 
   async #dumpIfUncopied(): Promise<void> {
     if (this.#cause === undefined) return;
-    this.#dump ??= await dumpGroup(this.#deps, this.group, this.#cause, this.#options);
+    const options = { ...this.#options, lacksRoom: this.#lacksRoom };
+    this.#dump ??= await dumpGroup(this.#deps, this.group, this.#cause, options);
   }
 }
 
@@ -183,16 +188,16 @@ async function dumpGroup(
   deps: VolumeDeps,
   group: DatabaseGroup,
   cause: string,
-  { held, onStep, signal }: CaptureOptions,
+  options: CaptureOptions & { readonly lacksRoom: boolean },
 ): Promise<(volume: string) => Partial<Capture>> {
   if (group.members.some(({ hasDump }) => hasDump)) return () => ({ hasDump: true });
   try {
-    const onStart = (volume: string) => onStep?.("dumping", volume);
-    const { command, type, ...dump } = await dumpDatabase(deps, group, { held, onStart, signal });
+    const onStart = (volume: string) => options.onStep?.("dumping", volume);
+    const { command, type, ...dump } = await dumpDatabase(deps, group, { ...options, onStart });
     return (volume) =>
       volume === dump.volume ? { hasDump: true, command, database: type } : { hasDump: true };
   } catch (failure) {
-    signal.throwIfAborted();
+    options.signal.throwIfAborted();
     const message = `Its running database cannot be copied. ${cause} Nor can it be dumped. ${messageOf(failure)}`;
     return () => ({ error: new InconsistentDataError(message) });
   }

@@ -1,4 +1,4 @@
-// Dumps a database with its own tool, into its volume.
+// Dumps a database with its own tool: into its volume or, without room there, into a repository.
 
 import { posix } from "node:path";
 import { type Abortable, abortOnDispose, messageOf } from "../../../../lib/index.ts";
@@ -8,20 +8,30 @@ import {
   type MountingContainer,
 } from "../../../../model/state/backups/backup-command.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
-import { dumpCommand } from "../../../../model/state/backups/database-tools/commands.ts";
+import { dumpCommand, findDumpLimit } from "../../../../model/state/backups/database-tools/commands.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
 import type { DatabaseGroup, InspectedData } from "./group-databases.ts";
 import type { DataPart } from "./live-data.ts";
-import { runCommandAt } from "./run-backup-command.ts";
+import { findRunning, runCommandAt, type Site } from "./run-backup-command.ts";
+import { streamDump } from "./stream-dump.ts";
 import { watchFreeSpace } from "./staging.ts";
+
+/** Stores a volume's dump outside the node. It may call `read` again. */
+export type StoreDump = (
+  volume: string,
+  read: () => AsyncIterable<Uint8Array>,
+) => Promise<{ readonly id: string; readonly bytes: number }>;
 
 type Options = Abortable & {
   /** Takes what deletes the dump. */
   readonly held: AsyncDisposableStack;
   readonly onStart: (volume: string) => void;
+  readonly storeDump?: StoreDump | undefined;
+  /** A copy of its files does not fit, so a dump is not expected to. */
+  readonly lacksRoom: boolean;
 };
 
-const dumpName = "skein-backup.dump";
+export const dumpName = "skein-backup.dump";
 const removalTimeoutMs = 60_000;
 
 /** Matches the name of an image or of a variable. */
@@ -47,19 +57,59 @@ export async function dumpDatabase(deps: VolumeDeps, group: DatabaseGroup, optio
   const { member, container, directory, path, type, file } = site;
   const dump = posix.join(directory, dumpName);
   const at = { member, container, isOwn: true };
-  options.onStart(member.volume);
-  options.held.defer(async () => {
+  // SQLite's tool writes only to a file.
+  const store = type === "sqlite" ? undefined : options.storeDump;
+  const stream = async (to: StoreDump) => {
+    const command = { command: dumpCommand({ type }), dump };
+    const stored = await dumpToStore(deps, { ...at, command }, to, options);
+    return { volume: member.volume, type, command: stored };
+  };
+  const remove = async () => {
     const command = { command: ["rm", "-f", dump], timeoutMs: removalTimeoutMs };
     await runCommandAt(deps, { ...at, command }, deps).catch((error: unknown) =>
       deps.logger.warn({ dump, error: messageOf(error) }, "cannot delete a dump"),
     );
-  });
+  };
+  options.onStart(member.volume);
+  if (store && options.lacksRoom) {
+    // A crash may have left one.
+    await remove();
+    return await stream(store);
+  }
+  options.held.defer(remove);
   using dumping = new DisposableStack();
   const lowSpace = path ? [watchFreeSpace(deps, path, { signal: abortOnDispose(dumping) })] : [];
   const signal = AbortSignal.any([options.signal, ...lowSpace]);
   const command = { command: dumpCommand({ type, file }, dump), dump };
-  const written = await runCommandAt(deps, { ...at, command }, { signal });
-  return { volume: member.volume, type, command: written };
+  try {
+    const written = await runCommandAt(deps, { ...at, command }, { signal });
+    return { volume: member.volume, type, command: written };
+  } catch (error) {
+    if (store === undefined || !lowSpace[0]?.aborted) throw error;
+    await remove();
+    return await stream(store);
+  }
+}
+
+async function dumpToStore(
+  deps: VolumeDeps,
+  site: Site & { readonly command: { readonly command: readonly string[] } },
+  store: StoreDump,
+  options: Abortable,
+) {
+  const { id, place } = await findRunning(deps, site, options);
+  const { command, dump } = site.command;
+  using reading = new DisposableStack();
+  const signal = AbortSignal.any([options.signal, abortOnDispose(reading)]);
+  let limit: string | undefined;
+  const stored = await store(site.member.volume, async function* () {
+    try {
+      limit = findDumpLimit(yield* streamDump(deps.runtime, { id, command }, { signal }));
+    } catch (error) {
+      throw new Error(`Its command in ${place.task} failed. ${messageOf(error)}`);
+    }
+  });
+  return { ...place, dump, bytes: stored.bytes, snapshot: stored.id, limit };
 }
 
 /** The databases that the files show or, if the daemon cannot read those, the images. */

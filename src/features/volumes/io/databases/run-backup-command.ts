@@ -39,10 +39,9 @@ export async function runCommandAt(
   site: Site,
   options: Abortable,
 ): Promise<NonNullable<BackupView["command"]>> {
-  const { container, command } = site;
-  const { id, slot } = await findRunning(deps, site, options);
-  const { service, spec, name, isMain } = container;
-  const task = slotCount(spec) > 1 ? `${service}.${slot}` : service;
+  const { command } = site;
+  const { id, place } = await findRunning(deps, site, options);
+  const { task } = place;
   const { dump } = command;
   const { files } = deps.runtime;
   const earlier = dump ? await files?.stat(id, dump, options) : undefined;
@@ -59,10 +58,10 @@ export async function runCommandAt(
     if (isEmptyDump(dump, bytes))
       throw new Error(`Its command in ${task} left the dump ${dump} empty. Correct the command.`);
   }
-  return { task, ...(!isMain && { container: name }), ...(dump && { dump }), bytes, limit };
+  return { ...place, ...(dump && { dump }), bytes, limit };
 }
 
-type Site = {
+export type Site = {
   readonly member: DataName;
   readonly container: MountingContainer;
   readonly command: BackupCommand;
@@ -71,7 +70,7 @@ type Site = {
 };
 
 /** Finds the container on this node, of a task that uses this replica of the data. */
-async function findRunning(
+export async function findRunning(
   deps: VolumeDeps,
   { member, container, command, isOwn }: Site,
   options: Abortable,
@@ -93,7 +92,9 @@ async function findRunning(
     if (template === undefined || running === undefined) continue;
     const problem = isOwn ? undefined : findPrivilegeProblem(container, template, command);
     if (problem !== undefined) throw new Error(`Its command cannot run. ${problem}`);
-    return { id: running.id, slot: task.slot };
+    const { service, spec, name, isMain } = container;
+    const label = slotCount(spec) > 1 ? `${service}.${task.slot}` : service;
+    return { id: running.id, place: { task: label, ...(!isMain && { container: name }) } };
   }
   const { name, service: key } = container;
   throw new Error(

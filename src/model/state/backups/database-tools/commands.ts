@@ -15,14 +15,16 @@ const scripts = { postgres, mysql, mongodb, sqlite };
 type Target = { readonly type: Database["type"]; readonly file?: string | undefined };
 
 /**
- * Writes all databases of a server, or one SQLite file, to the path `dump`. It fails and leaves no
- * file if the dump would lack data. It deletes the last dump first: a command that has outlived its
- * daemon then writes to the deleted file, and not into the new dump.
+ * Writes all databases of a server, or one SQLite file, to the path `dump`. Without one, a server's
+ * dump goes to standard output. It fails and leaves no file if the dump would lack data. It deletes
+ * the last dump first: a command that has outlived its daemon then writes to the deleted file, and
+ * not into the new dump.
  */
-export function dumpCommand(target: Target, dump: string): string[] {
+export function dumpCommand(target: Target, dump = ""): string[] {
   const { setup, dump: write, wrapDump = (text) => text } = scripts[target.type];
-  const script = `umask 077; rm -f "$dump" || exit\n(${wrapDump(setup + write)}) || { rm -f "$dump"; exit 1; }`;
-  return toArgv(script, target, dump);
+  const script = `(${wrapDump(setup + write)})`;
+  const toFile = `umask 077; rm -f "$dump" || exit\n${script} >"$dump" || { rm -f "$dump"; exit 1; }`;
+  return toArgv(dump ? toFile : script, target, dump);
 }
 
 /** What a dump does not guarantee, as a sentence, given the output of its successful command. */

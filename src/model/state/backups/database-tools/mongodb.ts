@@ -26,14 +26,14 @@ options=$(tool mongoexport -d local -c startup_log --sort '{"$natural":-1}' --li
  * nothing was written meanwhile. Locking the server instead would stop its writers without a bound.
  */
 const dump = `
-case $options in *'"replSet'*) tool mongodump --oplog --archive="$dump"; exit ;; esac
+case $options in *'"replSet'*) tool mongodump --oplog --archive; exit ;; esac
 need mongostat
 count_writes() {
   counts=$(tool mongostat --noheaders --rowcount 1 \\
     -o metrics.document.inserted,metrics.document.updated,metrics.document.deleted 2>&1)
   echo $counts | grep -x '[0-9][0-9 ]*' || fail "Cannot count the writes to MongoDB. $counts"
 }
-before=$(count_writes) && tool mongodump --archive="$dump" && after=$(count_writes) || exit
+before=$(count_writes) && tool mongodump --archive && after=$(count_writes) || exit
 [ "$before" = "$after" ] ||
   fail "MongoDB was written to during the dump, which is then not consistent. Make the server a replica set of one member."
 `;

@@ -45,7 +45,7 @@ unsafe=$(query "select concat(table_schema, '.', table_name, ' (', engine, ')')
   limit 1") || exit
 [ -z "$unsafe" ] ||
   fail "The table $unsafe has no transactions, so a dump would not be consistent. Convert it to InnoDB."
-set -- -h localhost -u "$user" --single-transaction --routines --events --hex-blob --no-tablespaces -r "$dump"
+set -- -h localhost -u "$user" --single-transaction --routines --events --hex-blob --no-tablespaces
 case $version in *MariaDB*) ;; *) set -- "$@" --set-gtid-purged=OFF ;; esac
 if [ -n "$is_root" ]; then $dumper "$@" --all-databases; exit; fi
 names=$(query "select schema_name from information_schema.schemata where schema_name not in (${systemDatabases})") || exit

@@ -39,7 +39,7 @@ pg_dumpall -w --clean --if-exists
 const wrapDump = (script: string) => `
 trap '' TERM PIPE
 write() {${script}}
-pipe write 'trap - TERM; exec cat >"$dump"'
+pipe write 'trap - TERM; exec cat'
 `;
 
 /**

@@ -4,7 +4,7 @@
 export type DatabaseScripts = {
   /** Runs before each of the others. */
   readonly setup: string;
-  /** Writes the file `$dump`, unless `wrapDump` does. */
+  /** Prints the dump. That of SQLite writes the file `$dump`. */
   readonly dump: string;
   /** Encloses `setup` and `dump`. */
   readonly wrapDump?: (script: string) => string;
@@ -28,7 +28,7 @@ export const missingProgramStatus = 127;
  */
 export const sharedFunctions = String.raw`
 fail() { printf 'error: %s\n' "$*" >&2; exit 1; }
-limit() { printf '${limitPrefix}%s\n' "$*"; }
+limit() { printf '${limitPrefix}%s\n' "$*" >&2; }
 need() { command -v "$1" >/dev/null || { printf 'error: The image lacks the program %s.\n' "$1" >&2; exit ${missingProgramStatus}; }; }
 setting() {
   for name; do
