@@ -83,7 +83,9 @@ function parseCommandTags(tags: RepositorySnapshot["tags"]) {
   if (!task) return {};
   const size = Number.isFinite(Number(dumpBytes)) && { bytes: Number(dumpBytes) };
   const separate = /^[\da-f]+$/.test(dumpSnapshot) && { snapshot: dumpSnapshot };
-  return { command: { ...pickCommandTexts({ task, container, dump, limit }), ...size, ...separate } };
+  return {
+    command: { ...pickCommandTexts({ task, container, dump, limit }), ...size, ...separate },
+  };
 }
 
 function pickCommandTexts({ task, container, dump, limit }: Command) {

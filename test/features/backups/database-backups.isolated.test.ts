@@ -232,8 +232,11 @@ for (const room of ["a copy", "the dump"]) {
     };
     await backUp();
     t.equal(readFileSync(stored, "utf8"), "rows");
-    t.equal(engine.commands.filter((line) => line.includes("pg_dumpall")).length, room === "a copy" ? 1 : 2);
-    t.match(restic.callsOf("backup --json --host=data "), [`dumpSnapshot=${storedId}`]);
+    t.equal(
+      engine.commands.filter((line) => line.includes("pg_dumpall")).length,
+      room === "a copy" ? 1 : 2,
+    );
+    t.match(restic.callsOf("backup --json --host=data ")[0], `dumpSnapshot=${storedId}`);
     t.has(row(), { state: "backed_up", method: "dump" });
     keptLength = 20;
     await t.rejects(backUp(), /has ended before the dump was complete/);

@@ -10,13 +10,13 @@ import {
   prepareDump,
 } from "../../../src/features/backups/io/databases/load-dump.ts";
 import { planDump } from "../../../src/features/backups/io/databases/plan-dump.ts";
+import { download } from "../../../src/features/backups/io/download.ts";
 import { assert, type Cell } from "../../../src/lib/index.ts";
 import { missingProgramStatus } from "../../../src/model/state/backups/database-tools/shell.ts";
 import type { RestoredData } from "../../../src/model/state/backups/restore-record.ts";
 import { allStorageMounts, type Observations } from "../../../src/model/state/index.ts";
 import { restoreOf } from "../../model/state/restore-records.ts";
 import { web } from "../../scheduler/fake-cluster.ts";
-import { download } from "../../../src/features/backups/io/download.ts";
 import { createBackedUpNode, options } from "./backed-up-node.ts";
 import { limitFreeSpace } from "./free-space.ts";
 import { fail } from "./scripted-restic.ts";
@@ -78,7 +78,11 @@ t.test("a dump is planned only if it is in the volume, and can replace the files
     return planDump(world.state, mount, own, [own]);
   };
   t.strictSame(plan("postgres", "/data/dump.sql"), postgresDump);
-  const apart = { ...backup, database: "postgres", command: { task: web, dump: "/data/d", snapshot: "d1" } };
+  const apart = {
+    ...backup,
+    database: "postgres",
+    command: { task: web, dump: "/data/d", snapshot: "d1" },
+  };
   t.has(planDump(world.state, mount, apart, [apart]), { isSeparate: true });
   t.equal(plan("postgres", "/host/dump.sql"), undefined, "it is in another volume");
   t.strictSame(plan("sqlite", "/data/copy"), sqliteCopy);
@@ -142,7 +146,12 @@ t.test("a separate dump that is not loaded becomes a file of the volume", async 
   restic.on("dump", "printf rows");
   const command = { task: web, dump: "/data/skein-backup.dump", snapshot: "d1" };
   const request = { volume: "copy", access: spec, replace: false, author: "" };
-  await using files = await download(deps, { ...request, backup: { ...backup, command } }, root, options);
+  await using files = await download(
+    deps,
+    { ...request, backup: { ...backup, command } },
+    root,
+    options,
+  );
   t.equal(readFileSync(`${files.root}/data/skein-backup.dump`, "utf8"), "rows");
   t.notOk(existsSync(`${files.root}/outside`), "no link is followed");
 });

@@ -62,7 +62,6 @@ t.test("each command reports restic's failure, without the password", async (t) 
     restic.on(command, `echo []; ${fail("refused hunter22")}`);
     await t.rejects(run(), { code: "unreachable", message: /\(refused \*\*\*\)/ }, command);
   }
-  t.match(restic.callsOf("restore")[0], "--verify");
 });
 
 t.test("no repository is created in place of one that fails, or is gone", async (t) => {

@@ -33,8 +33,7 @@ export async function listRepository(
   const { signal } = session;
   const untilMs = at === undefined ? Infinity : parseAtFlag(at, session.now());
   const { repository } = await openGivenRepository(session, flags);
-  await repository.open({ signal });
-  const { snapshots, unreadable } = await repository.list({}, { signal });
+  const { snapshots, unreadable } = await repository.openAndList({ signal });
   const allStates = parseStateSnapshots(snapshots).map(
     ({ attachments: _attachments, ...state }) => state,
   );

@@ -81,6 +81,5 @@ async function listAll(
 async function list({ from, credentials }: Source, { signal }: Abortable) {
   if (credentials === undefined) throw new Error(`No saved state has the secret of ${from}.`);
   const repository = new Repository({ address: from, secret: credentials, clock: systemClock });
-  await repository.open({ signal });
-  return await repository.list({}, { signal });
+  return await repository.openAndList({ signal });
 }

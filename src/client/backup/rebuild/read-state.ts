@@ -37,8 +37,7 @@ export async function readState(context: Context, repository: Repository, select
   const { signal } = context;
   const { untilMs, id, namespace } = selection;
   const { address } = repository;
-  await repository.open({ signal });
-  const listing = await repository.list({}, { signal });
+  const listing = await repository.openAndList({ signal });
   const all = parseStateSnapshots(listing.snapshots);
   if (all.length === 0 && listing.unreadable.length > 0)
     throw new CodedError("failed", describeUnreadable(address, listing.unreadable));

@@ -3,6 +3,7 @@
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import { abortOnDispose, assert, messageOf } from "../../../lib/index.ts";
 import type { VolumeBackup } from "../../../model/state/backups/volume-backups.ts";
+import { clusterVersionOf } from "../../../model/state/index.ts";
 import {
   type PartCapture,
   ProjectCapture,
@@ -10,6 +11,7 @@ import {
 } from "../../volumes/io/databases/capture-project.ts";
 import { type Copier, LocalParty } from "../../volumes/io/databases/copy-paused.ts";
 import type { LinkHistory } from "../../volumes/io/databases/ctime-log.ts";
+import type { StoreDump } from "../../volumes/io/databases/dump-database.ts";
 import {
   listWriters,
   listWritingContainers,
@@ -21,8 +23,6 @@ import type { BackupCommand, BackupReply, Participant } from "../backup-protocol
 import { type Batch, batchesOn } from "../batches.ts";
 import { type Moment, readMoment, toOrderTags } from "../order.ts";
 import { separateDumpMinVersion, toDumpLabels } from "../separate-dumps.ts";
-import { clusterVersionOf } from "../../../model/state/index.ts";
-import type { StoreDump } from "../../volumes/io/databases/dump-database.ts";
 import {
   describeFailure,
   type Prepared,

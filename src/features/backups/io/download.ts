@@ -105,7 +105,11 @@ async function fetchFiles(
   assert(part, "a backup with a dump has a volume");
   const file = join(part.path, dumpName);
   await rm(file, { force: true });
-  await opened.read(separate.snapshot, (input) => writeFile(file, input, { flag: "wx", mode: 0o600 }), { signal });
+  await opened.read(
+    separate.snapshot,
+    (input) => writeFile(file, input, { flag: "wx", mode: 0o600 }),
+    { signal },
+  );
   const { uid, gid } = await stat(part.path);
   await chown(file, uid, gid);
 }

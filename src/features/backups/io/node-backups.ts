@@ -74,8 +74,7 @@ export class NodeBackups {
   async list({ volume, access, mustBeComplete }: ListRequest, options: Abortable) {
     using _permit = await this.#listings.acquire(options);
     const repository = await openRepository(this.#deps, access, options);
-    await repository.open(options);
-    const { snapshots, unreadable } = await repository.list({}, options);
+    const { snapshots, unreadable } = await repository.openAndList(options);
     if (mustBeComplete && unreadable.length > 0)
       throw new BackupError(
         "conflict",

@@ -173,6 +173,20 @@ export class Repository {
     return { snapshots: snapshots.filter((found) => !host || found.host === host), unreadable };
   }
 
+  /** Lists all snapshots, and fails as soon as {@link open} does. Each takes a second for its key. */
+  async openAndList(options: Abortable): Promise<Listing> {
+    const unwanted = new AbortController();
+    const listing = this.list({}, { signal: AbortSignal.any([options.signal, unwanted.signal]) });
+    const ended = Promise.allSettled([listing]);
+    try {
+      await this.open(options);
+      return await listing;
+    } finally {
+      unwanted.abort();
+      await ended;
+    }
+  }
+
   /** Like {@link list}, but fails unless the list is complete. */
   async snapshots(request: ListRequest, options: Abortable): Promise<Listing["snapshots"]> {
     const { snapshots, unreadable } = await this.list(request, options);
@@ -243,7 +257,10 @@ export class Repository {
     return await promise;
   }
 
-  /** Writes a snapshot's entry into `target`, and compares the files with their checksums. */
+  /**
+   * Writes a snapshot's entry into `target`. restic compares each block with its checksum, and fails
+   * after any error. `--verify` would only read the same blocks again, from the page cache.
+   */
   async restore(
     id: string,
     target: string,
@@ -251,7 +268,7 @@ export class Repository {
   ): Promise<void> {
     const version = await resticVersion({ ...this.#options, signal });
     const hasSparse = version !== undefined && isAtLeast(version, "0.15");
-    const flags = ["--no-lock", "--verify", ...(hasSparse ? ["--sparse"] : [])];
+    const flags = ["--no-lock", ...(hasSparse ? ["--sparse"] : [])];
     flags.push(...excluded.map((path) => `--exclude=${path}`));
     await this.#run(["restore", id, `--target=${target}`, ...flags], { signal });
     if (!hasSparse) await runProgram(["sh", "-c", digHoles, target], { signal });

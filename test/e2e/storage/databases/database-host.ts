@@ -31,7 +31,11 @@ export class DatabaseHost {
   }
 
   /** Boots a host that has these images, and no daemon yet. */
-  static async boot(t: TestScope, images: readonly string[], options: { diskSize?: string } = {}): Promise<DatabaseHost> {
+  static async boot(
+    t: TestScope,
+    images: readonly string[],
+    options: { diskSize?: string } = {},
+  ): Promise<DatabaseHost> {
     const hosts = await TestHosts.start(1, options);
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const host = new DatabaseHost(t, hosts);

@@ -29,16 +29,24 @@ t.test("neither a copy nor a dump fits beside the database", { skip, timeout }, 
   const command = ["postgres", "-c", "max_wal_size=64MB"];
   const file = join(host.directory, "compose.yaml");
   const db = { ...services.db, command };
-  writeFileSync(file, JSON.stringify({ name, services: { ...services, db }, volumes: { data: {} } }));
+  writeFileSync(
+    file,
+    JSON.stringify({ name, services: { ...services, db }, volumes: { data: {} } }),
+  );
   await host.skein("up", "-f", file);
   const running = new RunningDatabase(host, postgres);
   await running.untilWriting();
   await running.exec(
-    psql("create table files as select i, repeat(md5(i::text), 60) from generate_series(1, 900000) i"),
+    psql(
+      "create table files as select i, repeat(md5(i::text), 60) from generate_series(1, 900000) i",
+    ),
   );
   const readDisk = () => statfsSync(host.hosts.dataPath(1));
   const { blocks, bsize } = readDisk();
-  const used = Number.parseInt(await host.run("du", "-sk", await running.pathOf(running.volume)), 10);
+  const used = Number.parseInt(
+    await host.run("du", "-sk", await running.pathOf(running.volume)),
+    10,
+  );
   t.ok(1024 * used > 0.6 * blocks * bsize, `it takes ${used} KiB of ${(blocks * bsize) / 1024}`);
 
   let leastFree = Infinity;

@@ -7,7 +7,13 @@ import { HookExitError, runHook } from "../../../../agent/hooks.ts";
 import { containerLabels } from "../../../../agent/runtime/index.ts";
 import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
 import { ApiError } from "../../../../api/contract/index.ts";
-import { type Abortable, abortOnDispose, backoffMs, codeOf, messageOf } from "../../../../lib/index.ts";
+import {
+  type Abortable,
+  abortOnDispose,
+  backoffMs,
+  codeOf,
+  messageOf,
+} from "../../../../lib/index.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
 import { backupCommandOf } from "../../../../model/state/backups/backup-command.ts";
 import {
@@ -19,10 +25,16 @@ import { perNodeSlot, statusOf, tasksOf } from "../../../../model/state/index.ts
 import { findDatabases } from "../../../volumes/io/databases/find-database.ts";
 import { BackupError } from "../../errors.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
-import { markers, maxMarkerDepth, selectOutermost } from "./dumped-files.ts";
-import { emptyDirectory, findScratchPath, listRoots, type SourcedSubject, type Subject } from "./restore-files.ts";
-import { watchRoom } from "../restore-room.ts";
 import { openRepository } from "../open-repository.ts";
+import { watchRoom } from "../restore-room.ts";
+import { markers, maxMarkerDepth, selectOutermost } from "./dumped-files.ts";
+import {
+  emptyDirectory,
+  findScratchPath,
+  listRoots,
+  type SourcedSubject,
+  type Subject,
+} from "./restore-files.ts";
 
 const probeBackoff = { initialMs: 250, maxMs: 2_000 };
 const probeTimeoutMs = 30_000;
@@ -167,7 +179,11 @@ async function findServerType(deps: BackupDeps, { data }: Subject, options: Abor
   return undefined;
 }
 
-export async function loadDump(deps: BackupDeps, subject: SourcedSubject, { signal, report }: Reporting) {
+export async function loadDump(
+  deps: BackupDeps,
+  subject: SourcedSubject,
+  { signal, report }: Reporting,
+) {
   const { volume, service, dump } = subject.data;
   if (dump === undefined || dump.type === "sqlite") return;
   const id = await findContainer(deps, subject, { signal });
@@ -177,7 +193,9 @@ export async function loadDump(deps: BackupDeps, subject: SourcedSubject, { sign
   using watching = new DisposableStack();
   // A pool grows by itself.
   const roots = deps.local.isPooled(volume) ? [] : await listRoots(deps, subject.data, { signal });
-  const lowSpace = roots.map(({ path }) => watchRoom(deps, path, { signal: abortOnDispose(watching) }));
+  const lowSpace = roots.map(({ path }) =>
+    watchRoom(deps, path, { signal: abortOnDispose(watching) }),
+  );
   const options = { signal: AbortSignal.any([signal, ...lowSpace]) };
   const load = (input: AsyncIterable<Uint8Array>) =>
     runHook(deps, id, hook, { ...options, timeoutMs: loadTimeoutMs, input });

@@ -20,7 +20,8 @@ export async function findStepSource(context: BackupContext, request: Request, p
   const { restore, data } = place;
   const readsBackup =
     step === "download" || step === "replace" || (step === "load" && data.dump?.isSeparate);
-  if (data.repository !== undefined && readsBackup) return await findBackup(context, request, place);
+  if (data.repository !== undefined && readsBackup)
+    return await findBackup(context, request, place);
   if (step !== "revert" || !data.savedAs || !isDeletedFirst(restore, data)) return undefined;
   const own = { ...request, body: { step, attempt, position } };
   const saved = { ...data, ...data.savedAs, source: data.volume };

@@ -8,13 +8,16 @@ import {
   type MountingContainer,
 } from "../../../../model/state/backups/backup-command.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
-import { dumpCommand, findDumpLimit } from "../../../../model/state/backups/database-tools/commands.ts";
+import {
+  dumpCommand,
+  findDumpLimit,
+} from "../../../../model/state/backups/database-tools/commands.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
 import type { DatabaseGroup, InspectedData } from "./group-databases.ts";
 import type { DataPart } from "./live-data.ts";
 import { findRunning, runCommandAt, type Site } from "./run-backup-command.ts";
-import { streamDump } from "./stream-dump.ts";
 import { watchFreeSpace } from "./staging.ts";
+import { streamDump } from "./stream-dump.ts";
 
 /** Stores a volume's dump outside the node. It may call `read` again. */
 export type StoreDump = (
