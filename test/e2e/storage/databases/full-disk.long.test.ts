@@ -1,14 +1,13 @@
 // A database that fills 60 % of its disk is backed up without a key, and restored.
 
-import { statfsSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { statfsSync } from "node:fs";
 import t from "tap";
 import { databasesUnavailable } from "../../../../scripts/databases.ts";
 import { isInstalled } from "../../../../scripts/test-tools.ts";
 import { notLong } from "../../../tier.ts";
 import { testHostsUnavailable } from "../../test-hosts.ts";
 import { DatabaseHost } from "./database-host.ts";
-import { composeFileOf, postgres } from "./databases.ts";
+import { postgres } from "./databases.ts";
 import { RunningDatabase } from "./running-database.ts";
 
 const skip =
@@ -25,20 +24,11 @@ t.test("neither a copy nor a dump fits beside the database", { skip, timeout }, 
   const host = await DatabaseHost.boot(t, [postgres.image], { diskSize: "3G" });
   await host.startDaemon();
   await host.turnOnBackups();
-  const { name, services } = composeFileOf(postgres);
-  const command = ["postgres", "-c", "max_wal_size=64MB"];
-  const file = join(host.directory, "compose.yaml");
-  const db = { ...services.db, command };
-  writeFileSync(
-    file,
-    JSON.stringify({ name, services: { ...services, db }, volumes: { data: {} } }),
-  );
-  await host.skein("up", "-f", file);
-  const running = new RunningDatabase(host, postgres);
-  await running.untilWriting();
+  const running = await RunningDatabase.deploy(host, postgres);
+  // Its log would take another gigabyte, which only a larger disk has to spare.
   await running.exec(
     psql(
-      "create table files as select i, repeat(md5(i::text), 60) from generate_series(1, 900000) i",
+      "create unlogged table files as select i, repeat(md5(i::text), 60) from generate_series(1, 900000) i",
     ),
   );
   const readDisk = () => statfsSync(host.hosts.dataPath(1));
@@ -58,7 +48,7 @@ t.test("neither a copy nor a dump fits beside the database", { skip, timeout }, 
   t.ok(backup.command?.snapshot, "the dump has gone straight to the repository");
   await running.exec(psql("delete from files where i <= 1000"));
 
-  const restore = ["volume", "restore", `${name}/`, "--snapshot", backup.id, "--yes"];
+  const restore = ["volume", "restore", `${postgres.name}/`, "--snapshot", backup.id, "--yes"];
   await t.rejects(host.skein(...restore), /Or add --delete-first/);
   t.comment(await host.skein(...restore, "--delete-first"));
   t.equal(await running.findFault(backup.rows), undefined);
