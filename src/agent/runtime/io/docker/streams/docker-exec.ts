@@ -1,8 +1,10 @@
 import { readFile } from "node:fs/promises";
 import type { Exec } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
+import { systemClock } from "../../../../../lib/io/system.ts";
 import type { ExecResult } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { killDescendants } from "../../kill-descendants.ts";
 import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
 import { type DockerEngine, redactArguments } from "../docker-engine.ts";
 import { readFrames } from "./docker-logs.ts";
@@ -58,7 +60,9 @@ export async function execInDocker(
     if (!signal.aborted) throw error;
     const { Running } = await engine.call(errorPrefix, inspect, { signal: engine.closedSignal });
     if (!Running) throw engineTimeoutError(errorPrefix, error);
-    await signalExec(engine, containerId, exec, "SIGKILL");
+    await signalExec(engine, containerId, exec, "SIGKILL", (pid) =>
+      killDescendants(systemClock, pid, { signal: engine.closedSignal }),
+    );
     throw signal.reason; // Hide the stream error that the abort caused.
   }
 }
@@ -79,6 +83,7 @@ export async function signalExec(
   containerId: string,
   exec: Exec,
   name: NodeJS.Signals,
+  prepare?: (pid: number) => Promise<void>,
 ): Promise<boolean> {
   try {
     const signal = engine.closedSignal;
@@ -90,6 +95,7 @@ export async function signalExec(
     if (!Running || !Pid) return false;
     const cgroups = await readFile(`/proc/${Pid}/cgroup`, "utf8");
     if (!cgroups.includes(containerId)) return false;
+    await prepare?.(Pid);
     process.kill((await isGroupLeader(Pid)) ? -Pid : Pid, name);
     return true;
   } catch {
