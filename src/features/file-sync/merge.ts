@@ -128,11 +128,13 @@ class MergePlanner {
   readonly #mayOverwrite: (path: string) => boolean;
   /** The volume's state after the steps planned so far. */
   readonly #found: Map<string, FoundEntry>;
+  readonly #keepsOwners: boolean;
 
   constructor(sides: MergeSides, mayOverwrite: (path: string) => boolean) {
     this.#sides = sides;
     this.#mayOverwrite = mayOverwrite;
     this.#found = new Map(sides.found);
+    this.#keepsOwners = changesOwnerOfData(sides);
   }
 
   planRemoval(path: string): void {
@@ -164,7 +166,7 @@ class MergePlanner {
 
   planUpdate(path: string): void {
     const [base, found] = [this.#sides.base.get(path), this.#found.get(path)];
-    const desired = this.#sides.desired.get(path);
+    const desired = this.#findDesired(path);
     if (desired === undefined) return;
     const entry = mergeAttributes(desired, base ?? defaultDirectory(path), found);
     if (isSame(desired, base) || isSame(desired, found)) {
@@ -178,9 +180,21 @@ class MergePlanner {
     const isBlocked =
       isNonEmptyDirectory(found) || missingParents.some((each) => this.#found.has(each));
     if ((isBlocked || !isSame(base, found)) && this.#recordConflict(path)) return;
-    for (const each of missingParents)
-      this.#put(this.#sides.desired.get(each) ?? defaultDirectory(each));
+    for (const each of missingParents) this.#put(this.#findDesired(each) ?? defaultDirectory(each));
     this.#put(base === undefined ? desired : entry);
+  }
+
+  /** A new path that locally has the owner of its directory gets that directory's in the volume. */
+  #findDesired(path: string): FileEntry | undefined {
+    const { base, desired } = this.#sides;
+    const [entry, found] = [desired.get(path), this.#found.get(path)];
+    if (entry === undefined) return undefined;
+    if (found !== undefined && base.has(path))
+      return this.#keepsOwners ? { ...entry, uid: found.uid, gid: found.gid } : entry;
+    const parent = parentOf(path);
+    const [local, actual] = [desired.get(parent), this.#found.get(parent)];
+    const inherits = path !== "" && local && actual && base.has("") && hasSameOwner(entry, local);
+    return inherits ? { ...entry, uid: actual.uid, gid: actual.gid } : entry;
   }
 
   #put(entry: FileEntry): void {
@@ -193,6 +207,23 @@ class MergePlanner {
     this.conflicts.push(path);
     return true;
   }
+}
+
+/**
+ * Whether the local files have another owner where the application has written. That comes from a
+ * clone of another user: a wanted change would have to include the application's own files.
+ */
+function changesOwnerOfData({ base, desired, found }: MergeSides): boolean {
+  const synced = new Set([...base.keys(), ...desired.keys().filter((path) => found.has(path))]);
+  synced.delete("");
+  const children = Map.groupBy(synced, parentOf);
+  return base.values().some((before) => {
+    const { path } = before;
+    const [after, current] = [desired.get(path), found.get(path)];
+    if (after === undefined || current === undefined || hasSameOwner(before, after)) return false;
+    const isRewritten = !isSame(before, current) && !isSame(after, current);
+    return isRewritten || (current.children ?? 0) > (children.get(path)?.length ?? 0);
+  });
 }
 
 /** Sorted, so that directories precede their contents. */
@@ -224,5 +255,9 @@ function isSame(left: FoundEntry | undefined, right: FoundEntry | undefined): bo
 }
 
 function hasSameAttributes(left: FoundEntry, right: FoundEntry): boolean {
-  return left.mode === right.mode && left.uid === right.uid && left.gid === right.gid;
+  return left.mode === right.mode && hasSameOwner(left, right);
+}
+
+function hasSameOwner(left: FoundEntry, right: FoundEntry): boolean {
+  return left.uid === right.uid && left.gid === right.gid;
 }
