@@ -79,6 +79,7 @@ export const alertReasons = {
   update_waits: "An update was paused by a user, or is waiting after its canary.",
   update_rolled_back:
     "An update was rolled back, with the rest of its release, and nothing was deployed since.",
+  update_check_failed: "The checks for the newer image of an automatic update keep failing.",
   policy_violation: "The settings of a deployed service violate an admission policy.",
   setting_ignored: "A Kubernetes object or a service has a setting that will not work.",
   class_undecided: "No admin has decided who may use an ingress, gateway or load balancer class.",

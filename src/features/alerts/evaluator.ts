@@ -22,7 +22,7 @@ import {
   findOnset,
   toEvaluatedService,
 } from "./context.ts";
-import { detectImageAlerts } from "./image-alerts.ts";
+import { detectFailingUpdateChecks, detectImageAlerts } from "./image-alerts.ts";
 import { detectExpiredJobs, detectFailedRun, detectOverdueRun } from "./job-alerts.ts";
 import { detectKeyRotationAlerts } from "./key-rotation-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
@@ -162,6 +162,7 @@ export class AlertEvaluator {
       ...detectClassAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
+      ...services.flatMap((each) => detectFailingUpdateChecks(context, each)),
       ...detectKeyRotationAlerts(context),
       ...detectNodeHookAlerts(context),
       ...detectTokenAlerts(context),

@@ -1,12 +1,13 @@
-// Raises alerts for the findings of the leader's image rescans.
+// Raises alerts for the findings of the leader's image rescans, and for its failing checks of tags.
 
 import { pluralize, serviceKey } from "../../lib/index.ts";
 import { withoutPin } from "../../model/spec/index.ts";
 import type { ScanStatus } from "../../model/state/automation/image-checks.ts";
-import { automationsOf } from "../../model/state/automation/records.ts";
+import { listFollowedImages } from "../../model/state/automation/newer-images.ts";
+import { automationsOf, findAutomation } from "../../model/state/automation/records.ts";
 import { doctorAction } from "./actions.ts";
 import { type AlertCandidate, clusterSubject, serviceSubject } from "./alert.ts";
-import { type AlertContext, quoteError } from "./context.ts";
+import { type AlertContext, type EvaluatedService, quoteError } from "./context.ts";
 
 const warning = { severity: "warning", tasks: 0, sinceMs: undefined } as const;
 
@@ -47,4 +48,30 @@ function* describeFindings(
       actions: [doctorAction()],
     };
   }
+}
+
+/** With the backoff between them, these outlast a registry's short outage. */
+const maxQuietFailures = 2;
+
+export function detectFailingUpdateChecks(
+  { state }: AlertContext,
+  { key, service }: EvaluatedService,
+): readonly AlertCandidate[] {
+  if (!service.spec.autoUpdate) return [];
+  const tags = findAutomation(state, "imageUpdates", service.spec.namespace)?.status?.tags ?? [];
+  const followed = listFollowedImages(state, service).filter((each) => each.updateIntervalMs);
+  const failing = tags.find(
+    ({ tag, failures = 0 }) =>
+      failures > maxQuietFailures && followed.some((each) => each.tag === tag),
+  );
+  if (failing === undefined) return [];
+  return [
+    {
+      ...serviceSubject(key, "update_check_failed"),
+      ...warning,
+      cause: `The checks for a newer ${failing.tag} keep failing, so it is not updated automatically.`,
+      remedy: "Check the registry and its login. The log of the leader's daemon has the error.",
+      actions: [],
+    },
+  ];
 }

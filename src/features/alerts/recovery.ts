@@ -99,6 +99,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   update_stalled: tasksServe,
   update_waits: durable,
   update_rolled_back: durable,
+  update_check_failed: durable,
   policy_violation: durable,
   setting_ignored: durable,
   class_undecided: durable,

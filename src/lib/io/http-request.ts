@@ -13,6 +13,8 @@ type Request = Abortable & {
   readonly method?: "HEAD" | undefined;
   /** PEM. Replaces the default certificate authorities. */
   readonly ca?: string | string[] | undefined;
+  /** Accepts any certificate. */
+  readonly isInsecure?: boolean | undefined;
   /** For direct connections, which by default are not reused. */
   readonly agent?: Agent;
   /** Closes the connection after the response head, and returns no text. */
@@ -40,7 +42,7 @@ export async function sendHttpRequest(url: string, request: Request) {
 /** The caller reads or destroys the response. Errors are Node's own, and may name the host. */
 export async function openHttpResponse(
   url: URL,
-  { method, headers, body, ca, agent, signal }: Omit<Request, "discardsResponse">,
+  { method, headers, body, ca, isInsecure, agent, signal }: Omit<Request, "discardsResponse">,
 ): Promise<IncomingMessage> {
   const isTls = url.protocol === "https:";
   const { request } = await (isTls ? import("node:https") : import("node:http"));
@@ -50,6 +52,7 @@ export async function openHttpResponse(
     headers: { "user-agent": "skein", ...headers },
     agent: createProxyAgent(url) ?? agent ?? false,
     ca,
+    ...(isInsecure && { rejectUnauthorized: false }),
     signal,
   };
   const response = new Promise<IncomingMessage>((resolve, reject) => {

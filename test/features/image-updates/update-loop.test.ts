@@ -4,6 +4,7 @@ import { withoutPin } from "../../../src/model/spec/index.ts";
 import { clusterSettingsName } from "../../../src/model/state/automation/cluster-settings.ts";
 import { allAutomations, automationsOf } from "../../../src/model/state/automation/records.ts";
 import { serviceKeyOf } from "../../../src/model/state/index.ts";
+import { AlertHarness } from "../alerts/alert-harness.ts";
 import { dayMs, hourMs, Leader, specOf } from "./leader.ts";
 
 const hourly = { pullPolicy: "every_1h" };
@@ -306,3 +307,21 @@ for (const [way, turnOff] of Object.entries(ways)) {
     t.strictSame(automationsOf(leader.state.get(), "imageUpdates"), []);
   });
 }
+
+t.test("checks that keep failing raise an alert, if an update depends on them", async (t) => {
+  const { leader, registry, push } = start(t);
+  const template = { image: push("web:1", "a"), ...hourly };
+  await leader.deploy(specOf("web", template, optIn), specOf("manual", template));
+  const listAlerts = () =>
+    new AlertHarness(leader.world)
+      .alerts()
+      .flatMap(({ reason, object }) => (reason === "update_check_failed" ? object : []));
+  registry.isDown = true;
+  await leader.run(1.5 * hourMs);
+  t.strictSame(listAlerts(), []);
+  await leader.run(0.5 * hourMs);
+  t.strictSame(listAlerts(), ["service/shop/web"]);
+  registry.isDown = false;
+  await leader.run(hourMs);
+  t.strictSame(listAlerts(), []);
+});

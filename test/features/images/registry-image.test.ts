@@ -1,11 +1,13 @@
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import t from "tap";
 import { RegistryAccess } from "../../../src/features/images/io/registry-access.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { listPlatforms } from "../../../src/model/spec/images/oci-platform.ts";
 import { clusterOf } from "../../builders.ts";
+import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
 
 const digest = `sha256:${"1".repeat(64)}`;
 const options = { namespace: "shop", signal: new AbortController().signal };
@@ -61,6 +63,20 @@ t.test("if the engine names no platform, the image's configuration is read once"
   t.strictSame(await access.listPlatforms(image, withLogin), ["linux/arm64"]);
   t.strictSame(await access.listPlatforms(image, withLogin), ["linux/arm64"]);
   t.equal(served, 2);
+});
+
+t.test("a certificate is not verified only where the engine does not verify it", async (t) => {
+  const index = { manifests: [{ digest, platform: { os: "linux", architecture: "arm64" } }] };
+  const keys = await (await makeAuthority()).issue(nodeId("n1"));
+  await using server = createTlsServer(keys, (_, response) =>
+    response.setHeader("connection", "close").end(JSON.stringify(index)),
+  ).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const image = `127.0.0.1:${(server.address() as AddressInfo).port}/web:1@${digest}`;
+  const list = (isInsecure: boolean) =>
+    accessWith([], { isInsecure }).access.listPlatforms(image, options);
+  await t.rejects(list(false), /failed \(connection\)/);
+  t.strictSame(await list(true), ["linux/arm64"]);
 });
 
 /** A registry on loopback whose responses `respond` writes. */

@@ -12,6 +12,8 @@ import { listAuthorities } from "./registry-authorities.ts";
 export type RegistryClientOptions = Abortable & {
   /** Is called before every request, also for a redirect or a token. Throws to forbid it. */
   readonly checkUrl: (url: URL) => void;
+  /** The `HOST[:PORT]` whose certificate is not verified. */
+  readonly insecureHost?: string | undefined;
   readonly openLogins: (registry: string, options: Abortable) => Promise<readonly RegistryLogin[]>;
 };
 
@@ -174,6 +176,7 @@ export class RegistryClient {
       },
       ...(form && { body: form.toString() }),
       ca: await listAuthorities(url),
+      isInsecure: url.host === this.#options.insecureHost,
       signal: this.#options.signal,
     }).catch((error: unknown) => {
       throw new RegistryRequestError(url, { kind: "connection" }, error);

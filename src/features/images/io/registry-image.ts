@@ -33,7 +33,7 @@ const manifestSchema = z.union([
 
 type Options = Abortable & {
   readonly logins: readonly RegistryLogin[];
-  /** Whether the engine may use plain HTTP for this registry. */
+  /** Whether the engine accepts plain HTTP, and any certificate, from this registry. */
   readonly isInsecure: boolean;
 };
 
@@ -50,7 +50,7 @@ export class RegistryImage {
     const [, digest = ""] = image.split("@");
     if (!digestPattern.test(digest)) throw new Error(`${image} has no SHA-256 digest`);
     const { host, path } = locateRepository(image);
-    const { hostname } = new URL(`https://${host}`);
+    const { hostname, host: ownHost } = new URL(`https://${host}`);
     this.#digest = digest;
     this.#tag = withoutPin(image).slice(repositoryOf(image).length + 1) || "latest";
     this.#repository = `${host}/v2/${path}`;
@@ -63,6 +63,7 @@ export class RegistryImage {
         if (url.protocol !== "https:" && !mayBePlain)
           throw new Error(`${url.host} does not use HTTPS`);
       },
+      insecureHost: isInsecure ? ownHost : undefined,
       // A redirect must not lead the credentials to another host.
       openLogins: async (registry) => (registry === registryOf(image) ? logins : []),
       signal,
