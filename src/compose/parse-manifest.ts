@@ -18,6 +18,7 @@ import { reportEngineSocket } from "./compile/container/engine-socket.ts";
 import { reportHostPrivileges } from "./compile/container/host-privileges.ts";
 import { withAutoUpdate } from "./compile/deploy/compile-auto-update.ts";
 import { type Behavior, withBehavior } from "./compile/deploy/compile-behavior.ts";
+import { refuseTriggeredDependencies } from "./compile/deploy/compile-triggers.ts";
 import { checkNetworkKeys } from "./compile/network/check-network-keys.ts";
 import { compileMemberships, compileNetworks } from "./compile/network/compile-networks.ts";
 import { connectServices } from "./compile/network/connect-services.ts";
@@ -191,6 +192,7 @@ function compileProject(
   const named = top.named("services", (name) => `in service \`${name}\``, diagnosticsFor);
   checkServices(top, named.length, diagnostics);
   if (named.length > maxServices) return undefined;
+  refuseTriggeredDependencies(named);
   const profileNames = new Set(named.flatMap(({ section }) => readProfiles(section)));
   const related = named.map((service) => {
     const relations = compileRelations(service.section, named);

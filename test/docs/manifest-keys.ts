@@ -61,6 +61,8 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["x-failover", "`x-failover`"],
   ["x-schedule", "`x-schedule`"],
   ["x-job", "`x-job`"],
+  ["triggers", "`triggers` of a job"],
+  ["schedule", "Entries of `schedule` of a job"],
   ["x-network", "`x-network`"],
   ["network", "Networks: `networks.NAME`"],
   ["attachment", "Entries of `networks` of a service"],

@@ -21,6 +21,7 @@ export const auditActions = [
   "failover",
   "import",
   "job-run",
+  "job-cancel",
   "label",
   "limits",
   "load",

@@ -1,5 +1,6 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
-import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
+import { isJobMode } from "../../model/spec/index.ts";
+import { nextScheduledMs } from "../../model/spec/schedule-times.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service, type Task } from "../../model/state/index.ts";
 import { isWithheld } from "../../model/state/migrations.ts";
@@ -25,11 +26,8 @@ export function jobView(service: Service, tasks: readonly Task[], nowMs: number)
 function nextDue(service: Service, nowMs: number): string | null {
   const { schedule } = service.spec;
   if (schedule === undefined || schedule.isSuspended) return null;
-  const parsed = parseCron(schedule.cron);
-  if (parsed.kind === "invalid") return null;
-  const afterMs = Math.max(nowMs, handledUntilMs(service, nowMs));
-  const dueMs = nextDueMs(parsed.cron, schedule.timezone, afterMs);
-  return dueMs === undefined ? null : formatIsoTime(dueMs);
+  const dueMs = nextScheduledMs(schedule, Math.max(nowMs, handledUntilMs(service, nowMs)));
+  return dueMs === Infinity ? null : formatIsoTime(dueMs);
 }
 
 function runView(run: JobRun, tasks: readonly Task[]): RunView {

@@ -21,6 +21,10 @@ export function addJobCommands(program: Command): void {
   addTrigger(job.command("run").description("start a job now and wait for it"), {
     onlyScheduled: false,
   });
+  clientAction(
+    job.command("cancel").description("end the active runs of a job").argument("<NAME>"),
+    async (session, [name]) => (await load.jobs()).cancelJob(session, String(name)),
+  );
   const cron = program.command("cron").description("manage scheduled jobs").exitOverride();
   clientAction(cron.command("ls").description("list schedules"), async (session) =>
     (await load.jobs()).listJobs(session, { onlyScheduled: true }),

@@ -54,13 +54,16 @@ const runAgain: Adviser = ({ service, key }) => {
 
 const stop: Adviser = ({ service, task, sidecar, key }) => {
   const { job } = service;
-  if (job?.schedule) {
-    const reason = `${key} is a job: its schedule can be suspended, and a run ends on its own.`;
+  if (job?.schedule?.cron) {
+    const reason = `${key} is a job: its schedule can be suspended, and \`skein job cancel\` ends a run.`;
     return { reason, suggestion: `skein cron suspend ${key}` };
   }
   if (job !== null) {
     return hasActiveRun(service)
-      ? { reason: `${key} is a job: remove it to end its run.`, suggestion: `skein rm ${key}` }
+      ? {
+          reason: `${key} is a job: its run can be cancelled.`,
+          suggestion: `skein job cancel ${key}`,
+        }
       : { reason: `${key} is a job that is not running, so there is nothing to stop.` };
   }
   const reason = task ? wholeServiceNote : sidecar && formatSidecarNote(service, sidecar);

@@ -40,6 +40,7 @@ import { compileJobRestart, compileSchedule } from "./deploy/compile-job.ts";
 import { compileNodeNames, compilePlatform } from "./deploy/compile-node-constraints.ts";
 import { compileReplacement } from "./deploy/compile-replacement.ts";
 import { compileResources } from "./deploy/compile-resources.ts";
+import { compileTriggers } from "./deploy/compile-triggers.ts";
 import { compileAccess } from "./ingress/compile-access.ts";
 import type { PositionedRule } from "./ingress/compile-ingress.ts";
 import { withSecretNames } from "./ingress/ingress-https.ts";
@@ -92,8 +93,9 @@ export function compileService(
   const placement = compilePlacement(section, deploy, diagnostics);
   const extensions = section.extensions();
 
-  const schedule = compileSchedule(section);
-  const isScheduled = section.has("x-schedule");
+  const schedule = compileTriggers(section) ?? compileSchedule(section);
+  const isScheduled = section.has("x-schedule") || section.has("triggers");
+  const runDeadlineMs = section.child("x-job")?.durationMs("deadline");
   const declared = compileModeKind(deploy, {
     isScheduled,
     isAwaited: context.isAwaited,
@@ -126,6 +128,7 @@ export function compileService(
     mode,
     ...compileAutoscale(section, { mode, template }),
     ...(schedule !== undefined && !isJobOff && { schedule }),
+    ...(runDeadlineMs !== undefined && !isJobOff && { runDeadlineMs }),
     template,
     ports: ports.map(({ port }) => port).filter((port) => port.mode === "ingress"),
     ingress: rules.map((rule) => withSecretNames(rule, context)),

@@ -6,6 +6,7 @@ import { type MapEntry, type MapTree, pairsAsMap, type Tree } from "../schema/tr
 import { checkKey } from "./check-key.ts";
 import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";
+import { JobFolder } from "./fold-jobs.ts";
 import { toComparable } from "./item-identity.ts";
 import { mergeTrees, withoutResets } from "./merge-trees.ts";
 import { rebasePaths } from "./paths.ts";
@@ -67,10 +68,12 @@ class Loader {
   readonly #context: LoadContext;
   /** Parsing a value takes far longer than merging it, and a file is parsed for each `include`. */
   readonly #parsed = createProjectBudget({ values: 3 * maxValues });
+  readonly #jobs: JobFolder;
   #filesRead = 0;
 
   constructor(context: LoadContext) {
     this.#context = context;
+    this.#jobs = new JobFolder(context.diagnostics);
   }
 
   load(files: readonly ManifestFile[], scope: IncludeScope): MapTree | undefined {
@@ -83,7 +86,10 @@ class Loader {
       (base, over) => mergeTrees(base, over, top, this.#context.budget),
       first,
     );
-    return merged.kind === "map" ? withoutResets(merged) : undefined;
+    if (merged.kind !== "map") return undefined;
+    const result = withoutResets(merged);
+    this.#jobs.check(trees, result);
+    return result;
   }
 
   #loadOne(file: ManifestFile, scope: IncludeScope): MapTree | undefined {
@@ -116,7 +122,7 @@ class Loader {
     // Any value may be a path, which gets the directory as a prefix.
     this.#context.budget.spend({ length: values * directory.length }, tree.position);
     const rebased = rebasePaths(tree, top, directory);
-    return rebased.kind === "map" ? rebased : undefined;
+    return rebased.kind === "map" ? this.#jobs.fold(rebased) : undefined;
   }
 
   /** Loads a file referenced by `extends`. */

@@ -26,19 +26,22 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
   const hasProjectBehavior =
     services.length > 1 && services.every(({ onlyReportsHealth }) => onlyReportsHealth);
   const file = { volumes, networks, files, containerNames, hasProjectBehavior };
+  const entries = services
+    .flatMap((spec) => renderServices(spec, services, file))
+    .map(([name, keys]) => {
+      const all = { ...keys, ...hooks.get(name), ...renderBuild(manifest, name) };
+      return [name, escapeAll(all)] as const;
+    });
+  const { jobs = [], rest = [] } = Object.groupBy(entries, ([, keys]) =>
+    "triggers" in keys ? "jobs" : "rest",
+  );
   return {
     "x-namespace": namespace,
     ...omitEmpty({ "x-context": manifest.context }),
     ...(hasProjectBehavior && { "x-behavior": "compose" }),
     ...escapeAll(extensions),
-    services: Object.fromEntries(
-      services
-        .flatMap((spec) => renderServices(spec, services, file))
-        .map(([name, keys]) => [
-          name,
-          escapeAll({ ...keys, ...hooks.get(name), ...renderBuild(manifest, name) }),
-        ]),
-    ),
+    services: Object.fromEntries(rest),
+    ...(jobs.length > 0 && { jobs: Object.fromEntries(jobs) }),
     ...escapeAll(networks.renderTopLevel()),
     ...escapeAll(volumes.renderTopLevel()),
     ...escapeAll(renderFiles(files, namespace)),

@@ -278,20 +278,38 @@ function renderMode(mode: ServiceSpec["mode"]): Keys {
   }
 }
 
-/** Renders `x-job` and `x-schedule`. */
-function renderJob({ mode, schedule }: ServiceSpec): Keys {
+/** Renders `x-job`, and `x-schedule` or `triggers`. */
+function renderJob({ mode, schedule, runDeadlineMs }: ServiceSpec): Keys {
   const parallelism =
     mode.kind === "replicated-job" ? omitDefault(mode.parallelism, mode.completions) : undefined;
-  return {
-    ...(parallelism !== undefined && { "x-job": { parallelism } }),
-    ...(schedule !== undefined && {
-      "x-schedule": omitEmpty({
-        cron: schedule.cron,
-        timezone: omitDefault(schedule.timezone, "UTC"),
-        overlap: omitDefault(schedule.overlap, "forbid"),
-        suspend: schedule.isSuspended || undefined,
-      }),
+  const deadline = runDeadlineMs && durationLiteral(runDeadlineMs);
+  return omitEmpty({
+    "x-job": omitEmpty({ parallelism, deadline }),
+    ...(schedule && renderSchedule(schedule)),
+  });
+}
+
+/** Only what `x-schedule` cannot say becomes `triggers`. */
+function renderSchedule(schedule: NonNullable<ServiceSpec["schedule"]>): Keys {
+  const { cron, more = [], refusesManualRun, overlap } = schedule;
+  const suspend = schedule.isSuspended || undefined;
+  const times = [...(cron === "" ? [] : [schedule]), ...more].map((time) =>
+    omitEmpty({
+      cron: time.cron,
+      timezone: omitDefault(time.timezone, "UTC"),
+      concurrency: time.queuesRun && "queue",
+      missed_fires: time.skipsMissed && "skip",
     }),
+  );
+  if (times.length === 1 && !refusesManualRun && !schedule.queuesRun && !schedule.skipsMissed)
+    return {
+      "x-schedule": omitEmpty({ ...times[0], overlap: omitDefault(overlap, "forbid"), suspend }),
+    };
+  return {
+    triggers: {
+      manual: !refusesManualRun,
+      ...omitEmpty({ schedule: times, "x-suspend": suspend }),
+    },
   };
 }
 

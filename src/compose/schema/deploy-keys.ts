@@ -1,5 +1,6 @@
 // Key schema of `deploy`, `x-schedule`, `x-job` and `x-placement`.
 
+import { maxScheduleTimes } from "../../model/spec/limits.ts";
 import { reservedDeviceKeys } from "./device-request-keys.ts";
 import {
   boolean,
@@ -205,7 +206,37 @@ export const xScheduleKeys: SectionSchema = {
   suspend: supported(boolean, "true", "Suspends the schedule. Default false."),
 };
 
+export const triggerKeys: SectionSchema = {
+  manual: supported(boolean, "false", "`false` makes `skein job run` refuse the job."),
+  schedule: supported(
+    { kind: "items", section: "schedule", shape: "MINUTE HOUR DAY MONTH WEEKDAY" },
+    '["0 3 * * *"]',
+    `When the job runs. It can have up to ${maxScheduleTimes} times, and two runs never overlap.`,
+  ),
+  "x-suspend": supported(boolean, "true", "Suspends the schedule. Default false."),
+};
+
+export const scheduleKeys: SectionSchema = {
+  cron: supported(text, '"0 1 * * 0"', "The times, as in `x-schedule`. Required."),
+  timezone: supported(text, "Europe/Paris", "Their time zone. Default `UTC`."),
+  concurrency: supported(
+    choice(["forbid", "queue"]),
+    "queue",
+    "What happens if the previous run is still active: `forbid` (the default) skips the new run, and `queue` starts one when that has ended.",
+  ),
+  missed_fires: supported(
+    choice(["one", "skip"]),
+    "skip",
+    "What happens to runs that could not start within a minute, as without a quorum: `one` (the default) makes up the last, and `skip` none.",
+  ),
+};
+
 export const xJobKeys: SectionSchema = {
+  deadline: supported(
+    duration(1),
+    "2h",
+    "A run that has not ended this long after its start fails, and its tasks are stopped. Retries and waiting for a node count. Default: none.",
+  ),
   parallelism: supported(
     integer(1, maxReplicas),
     "2",

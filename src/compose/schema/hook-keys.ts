@@ -56,6 +56,22 @@ const stepEnvironment = supported(
   "Environment variables that extend or override the service's.",
 );
 
+/** The other keys of a container, which Compose also allows in a step. */
+const containerKeys = `
+annotations blkio_config cap_add cap_drop cgroup cgroup_parent configs cpu_count cpu_percent
+cpu_shares cpu_quota cpu_period cpu_rt_period cpu_rt_runtime cpus cpuset credential_spec
+device_cgroup_rules devices dns dns_opt dns_search domainname entrypoint env_file label_file
+extra_hosts gpus group_add hostname init ipc isolation labels logging mac_address mem_limit
+mem_reservation mem_swappiness memswap_limit network_mode models networks oom_kill_disable
+oom_score_adj pid pids_limit platform pull_policy pull_refresh_after read_only runtime
+security_opt shm_size secrets sysctls stop_grace_period stop_signal storage_opt tmpfs ulimits
+umask use_api_socket uts userns_mode volumes volumes_from`
+  .trim()
+  .split(/\s/);
+const ownSetting = neverIgnored(
+  "A setting of the step's own container. Make the step a service of its own, and wait for it with `condition: service_completed_successfully`.",
+);
+
 export const preStartKeys: SectionSchema = {
   command: supported(
     command,
@@ -75,6 +91,7 @@ export const preStartKeys: SectionSchema = {
     "Runs the step for each replica. Use an init container: a service with the same `x-pod`, whose completion this one waits for.",
     { defaults: [false] },
   ),
+  ...Object.fromEntries(containerKeys.map((key) => [key, ownSetting])),
 };
 
 export const preDeployKeys: SectionSchema = {

@@ -55,6 +55,8 @@ export type SectionName =
   | "x-autoscale"
   | "x-schedule"
   | "x-job"
+  | "triggers"
+  | "schedule"
   | "x-network"
   | "network"
   | "attachment"

@@ -3,6 +3,7 @@
 import {
   boolean,
   noEffect,
+  notYet,
   optionalText,
   pairs,
   type SectionSchema,
@@ -100,6 +101,9 @@ export const attachmentKeys: SectionSchema = {
   link_local_ips: noEffect(`Additional addresses. ${rejectedIfReferenced}`),
   interface_name: noEffect(`The name of the interface. ${rejectedIfReferenced}`, {
     defaults: ["eth0"],
+  }),
+  use_service_name_alias: notYet("Whether the service has its own name on this network.", {
+    defaults: [true],
   }),
   priority: noEffect("The order in which networks are attached."),
   gw_priority: noEffect("Selects the network of the default gateway."),

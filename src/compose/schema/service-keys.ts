@@ -203,6 +203,11 @@ const supportedServiceKeys: SectionSchema = {
     '"0 3 * * *"',
     "Makes the service a cron job, which runs once per due time in the whole cluster.",
   ),
+  triggers: supported(
+    section("triggers"),
+    "{manual: true}",
+    "What starts an entry of `jobs`. Required there, and not allowed in `services`.",
+  ),
   "x-job": supported(
     section("x-job"),
     "{parallelism: 2}",

@@ -2,8 +2,9 @@
 
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
-import { isJobMode, nextDueMs, parseCron, type TaskTemplate } from "../../model/spec/index.ts";
+import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
 import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
+import { nextScheduledMs } from "../../model/spec/schedule-times.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { areRevisionsEquivalent, type JobRun, type Service } from "../../model/state/index.ts";
 import { isWithheld } from "../../model/state/migrations.ts";
@@ -42,7 +43,7 @@ export function detectFailedRun(
         : "Fix the cause, and run the job again.",
       actions: [
         hasOutput ? runLogsAction(key, run.number) : whyAction(key),
-        ...(runsOnce ? [] : [runAction("Run again", key)]),
+        ...(runsOnce || spec.schedule?.refusesManualRun ? [] : [runAction("Run again", key)]),
       ],
     },
   ];
@@ -121,8 +122,12 @@ function findHungRun({ nowMs }: AlertContext, { key, service }: EvaluatedService
       run.state === "active"
         ? `Run ${run.number} of the job has not finished, and ${effect}.`
         : "Each run of the job is replaced by the next before it finishes.",
-    remedy: `Fix what the run waits for, or schedule the job less often${batch ? "; activeDeadlineSeconds ends a run that hangs" : ""}.`,
-    actions: [whyAction(key), logsAction(key)],
+    remedy: `Cancel the run, and fix what it waits for, or schedule the job less often. ${batch ? "activeDeadlineSeconds" : "`x-job.deadline`"} ends a run that hangs.`,
+    actions: [
+      whyAction(key),
+      logsAction(key),
+      commandAction("Cancel the run", `skein job cancel ${key}`, key),
+    ],
   };
 }
 
@@ -172,11 +177,7 @@ function findNextDue(service: Service, afterMs: number): number {
   if (schedule === undefined || afterMs === Infinity) return Infinity;
   const cache = lastDueTimes.getOrInsertComputed(service, () => new Map());
   if (cache.size > maxCachedDueTimes) cache.clear();
-  return cache.getOrInsertComputed(afterMs, () => {
-    const parsed = parseCron(schedule.cron);
-    if (parsed.kind === "invalid") return Infinity;
-    return nextDueMs(parsed.cron, schedule.timezone, afterMs) ?? Infinity;
-  });
+  return cache.getOrInsertComputed(afterMs, () => nextScheduledMs(schedule, afterMs));
 }
 
 function runAction(label: string, key: ServiceKey) {

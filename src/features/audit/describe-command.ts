@@ -48,6 +48,8 @@ export function describeCommandForAudit(step: StateTransition): readonly AuditRe
       return [describePodEdit(step, command)];
     case "delete_run":
       return [createRecord("run-rm", serviceObject(command.service), [`run ${command.run}`])];
+    case "cancel_runs":
+      return [serviceRecord(step, command.service, "job-cancel")];
     case "trigger_job":
       return [serviceRecord(step, command.service, "job-run")];
     case "suspend_schedule":
@@ -108,6 +110,7 @@ type ClusterCommand = Exclude<
   | { readonly kind: "put_object" | "delete_object" | "edit_pod" | "stop_task" | "delete_run" }
   | { readonly kind: "put_services" | "remove_services" | "put_value" | "remove_value" }
   | { readonly kind: "remove_namespace" | "set_quota" | "trigger_job" | "suspend_schedule" }
+  | { readonly kind: "cancel_runs" }
   | { readonly kind: "scale_service" | "roll_back_service" | "steer_service" | "steer_rollout" }
 >;
 

@@ -24,6 +24,15 @@ export const jobHandlers: Handlers<"jobs", Deps> = {
       return { index, run: runs.at(-1)?.number ?? 0 };
     },
   },
+  cancelJob: {
+    permission: namespaceDeployer,
+    audit: "raft-log",
+    handle: async (request, { clock, submit }) => {
+      const service = serviceKey(request.params.namespace, request.params.name);
+      const command: Command = { kind: "cancel_runs", service, nowMs: clock.now() };
+      return { index: await commit(submit, command, request) };
+    },
+  },
   suspendSchedule: {
     permission: namespaceDeployer,
     audit: "raft-log",

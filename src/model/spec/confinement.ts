@@ -317,7 +317,12 @@ export const specRules: FieldRules<ServiceSpec> = {
     ...allow("windowMs", "cooldownMs", "idleMs", "holdMs"),
   },
   hook: allow("key", "container", "hasOwnImage", "timeoutMs"),
-  schedule: allow("cron", "timezone", "overlap", "isSuspended"),
+  schedule: {
+    ...allow("cron", "timezone", "queuesRun", "skipsMissed"),
+    ...allow("overlap", "isSuspended", "refusesManualRun"),
+    more: allow("cron", "timezone", "queuesRun", "skipsMissed"),
+  },
+  ...allow("runDeadlineMs"),
   batch: {
     ...allow("backoffLimit", "deadlineMs", "ttlMs", "startingDeadlineMs"),
     ...allow("isIndexed", "isWorkQueue", "isSuspended"),

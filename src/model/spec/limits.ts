@@ -31,3 +31,6 @@ export const balanceLocalities = ["node", "zone"] as const;
 
 /** The scheduler visits every completion of a running job in each pass. */
 export const maxJobCompletions = 10_000;
+
+/** The most times in the schedule of one job. */
+export const maxScheduleTimes = 20;

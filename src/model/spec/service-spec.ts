@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { autoscaleSpec } from "./autoscale-spec.ts";
 import type { BuildSpec } from "./images/build-spec.ts";
-import { maxJobCompletions, maxPodContainers, maxPriority } from "./limits.ts";
+import { maxJobCompletions, maxPodContainers, maxPriority, maxScheduleTimes } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { formerRouteSpec, ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
@@ -427,12 +427,26 @@ const dependencySpec = z.strictObject({
   restart: flag,
 });
 
-const scheduleSpec = z.strictObject({
+const scheduleTimeSpec = z.strictObject({
+  /** Empty for a job that runs only on request. */
   cron: text,
   timezone: text,
+  /** With the overlap `forbid`, its run starts when the active one has ended. */
+  queuesRun: optionalTrue,
+  /** Its run is left out if it cannot start on time, as without a leader. */
+  skipsMissed: optionalTrue,
+});
+
+const scheduleSpec = scheduleTimeSpec.extend({
   /** The policy for a run that is due while another is still active. */
   overlap: z.enum(["forbid", "allow", "replace"]),
   isSuspended: flag,
+  /** Its other times. */
+  more: z
+    .array(scheduleTimeSpec)
+    .max(maxScheduleTimes - 1)
+    .optional(),
+  refusesManualRun: optionalTrue,
 });
 
 /** Marks a job as a hook of the service that `oneOffOrigin` names, which waits for it. */
@@ -476,6 +490,8 @@ export const serviceSpecSchema = z.strictObject({
   /** When a job runs. Without a schedule, it runs once after each template change. */
   schedule: scheduleSpec.optional(),
   batch: batchSpec.optional(),
+  /** A run of a job without `batch` fails this long after it started. */
+  runDeadlineMs: optionalPositive,
   hook: deployHookSpec.optional(),
   /** A user stopped the service. It has no tasks until it is started or deployed again. */
   isStopped: optionalTrue,

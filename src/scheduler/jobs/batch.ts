@@ -50,9 +50,17 @@ export function findExceededLimit(
       failure: lastFailure ?? uncodedFailure(detail),
     };
   }
-  if (deadlineMs === undefined || isSuspended) return undefined;
+  return isSuspended ? undefined : findMissedDeadline(draft, run, deadlineMs);
+}
+
+export function findMissedDeadline(
+  draft: PlanDraft,
+  run: JobRun,
+  deadlineMs: number | undefined,
+): RunEnd | undefined {
+  if (deadlineMs === undefined) return undefined;
   draft.wakeAt(run.startedAtMs + deadlineMs);
-  if (!view.hasPassed(run.startedAtMs + deadlineMs)) return undefined;
+  if (!draft.view.hasPassed(run.startedAtMs + deadlineMs)) return undefined;
   return {
     cause: "deadline",
     message: `The run exceeded its deadline of ${deadlineMs / 1_000} s.`,

@@ -1,5 +1,5 @@
 import type { ServiceKey } from "../../lib/index.ts";
-import { lastDueMs, nextDueMs, parseCron } from "../../model/spec/index.ts";
+import { listDueTimes, nextScheduledMs } from "../../model/spec/schedule-times.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service } from "../../model/state/index.ts";
 import { isMigration, isWithheld } from "../../model/state/migrations.ts";
@@ -11,6 +11,9 @@ import {
 import { explainDependency } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUnderWay } from "./running-migration.ts";
+
+/** Long enough for a change of the leader. */
+const missedAfterMs = 60_000;
 
 /**
  * Starts the job runs that are due: one per due time, or one per revision of an unscheduled job.
@@ -86,15 +89,14 @@ function startScheduled(
   const { schedule, batch } = service.spec;
   const { view } = draft;
   if (schedule === undefined || schedule.isSuspended) return runs;
-  const parsed = parseCron(schedule.cron);
-  if (parsed.kind === "invalid") return runs;
   // Nothing changes before the next due time, unless a wrong clock left a time in the future.
   const isRegular = view.hasPassed(service.dueAfterMs ?? service.updatedAtMs);
   const now = isRegular ? view.untrackedNow : view.now;
   const afterMs = handledUntilMs(service, now);
-  const next = nextDueMs(parsed.cron, schedule.timezone, Math.max(now, afterMs));
-  if (next !== undefined) draft.wakeAt(next);
-  const due = lastDueMs(parsed.cron, schedule.timezone, { afterMs, untilMs: now });
+  const next = nextScheduledMs(schedule, Math.max(now, afterMs));
+  if (next !== Infinity) draft.wakeAt(next);
+  const all = listDueTimes(schedule, { afterMs, untilMs: now });
+  const [due] = all;
   if (due === undefined || now - due.dueMs > (batch?.startingDeadlineMs ?? Infinity)) return runs;
   const missed = due.count - 1;
   const run: JobRun = {
@@ -103,22 +105,37 @@ function startScheduled(
     dueAtMs: due.dueMs,
     message: missed === 0 ? "" : `${missed} earlier due times were missed.`,
   };
+  const skip = (message: string) => [
+    ...runs,
+    startRun(draft, key, { ...run, state: "skipped", endedAtMs: now, message }),
+  ];
+  const wanted = all.filter((each) => !isLeftOut(each, runs, now));
+  if (wanted.length === 0) return skip("Its time was missed.");
   const active = runs.find(({ state }) => state === "active");
   if (active === undefined || schedule.overlap === "allow") {
     return [...runs, startRun(draft, key, run)];
   }
   if (schedule.overlap === "forbid") {
     // The due time stays open, so the run starts late.
-    if (batch !== undefined) return runs;
-    const message = `Run ${active.number} was still going on.`;
-    const skipped: JobRun = { ...run, state: "skipped", endedAtMs: now, message };
-    return [...runs, startRun(draft, key, skipped)];
+    if (batch !== undefined || wanted.some(({ queuesRun }) => queuesRun)) return runs;
+    return skip(`Run ${active.number} was still going on.`);
   }
   const message = `Run ${run.number} took its place.`;
   return [
     ...runs.map((each) => markReplaced(draft, key, each, message)),
     startRun(draft, key, run),
   ];
+}
+
+/** A run that has waited for the one before it was not missed. */
+function isLeftOut(
+  { dueMs, skipsMissed, queuesRun }: ReturnType<typeof listDueTimes>[number],
+  runs: readonly JobRun[],
+  now: number,
+): boolean {
+  const hasQueued = ({ startedAtMs, endedAtMs = Infinity }: JobRun) =>
+    queuesRun && startedAtMs <= dueMs && endedAtMs >= dueMs;
+  return skipsMissed === true && now - dueMs > missedAfterMs && !runs.some(hasQueued);
 }
 
 function nextRun(runs: readonly JobRun[], { revision }: Service): Omit<JobRun, "trigger"> {

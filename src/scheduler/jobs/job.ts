@@ -24,7 +24,7 @@ import { preempt } from "../placement/preemption.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
 import { mustLeaveNode } from "../slots.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
-import { deleteExpiredRuns, findExceededLimit, type RunEnd } from "./batch.ts";
+import { deleteExpiredRuns, findExceededLimit, findMissedDeadline, type RunEnd } from "./batch.ts";
 import { awaitsDependency, startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
@@ -67,7 +67,7 @@ export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mod
     if (draft.isFull) return;
     if (run.state !== "active" || awaitsDependency(draft, key, service, run)) continue;
     const input = { key, service, mode, run };
-    if (endOverdueHook(draft, input)) continue;
+    if (endOverdueHook(draft, input) || endOverdueRun(draft, input)) continue;
     if (batch) advanceBatchRun(draft, input, batch);
     else if (runsAtMostOnce(service.spec, draft.view)) advanceMigration(draft, input);
     else advanceRun(draft, input);
@@ -157,6 +157,18 @@ function advanceBatchRun(draft: PlanDraft, input: RunInput, batch: BatchSpec): v
       run: { ...run, revision },
     });
   }
+}
+
+/** A run whose last task has just ended is judged by its results. */
+function endOverdueRun(draft: PlanDraft, input: RunInput): boolean {
+  const { key, service, run } = input;
+  const missed = findMissedDeadline(draft, run, service.spec.runDeadlineMs);
+  if (missed === undefined) return false;
+  const own = draft.runningTasks(key).filter((task) => task.run === run.number);
+  const succeeded = own.filter(({ result }) => result?.outcome === "succeeded");
+  if (succeeded.length >= Math.max(1, listSlots(draft, input).length)) return false;
+  endRun(draft, input, "failed", missed);
+  return true;
 }
 
 /** Fails the run of a hook that exceeds its timeout. Placing it and pulling its image do not count. */

@@ -52,6 +52,7 @@ const actionTitles: Readonly<Record<string, string>> = {
   suspend: "Suspended",
   resume: "Resumed",
   "job-run": "Run requested",
+  "job-cancel": "Run cancelled",
   "run-rm": "Run removed",
   "task-rm": "Task removed",
   "rollout-pause": "Rollout paused",

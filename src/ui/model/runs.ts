@@ -30,5 +30,9 @@ export function formatRunDuration({ state, startedAt, endedAt }: RunView, nowMs:
 
 export function describeSchedule({ schedule }: JobView): string | undefined {
   if (schedule === null) return undefined;
-  return `${schedule.cron} (${schedule.timezone})${schedule.isSuspended ? ", suspended" : ""}`;
+  if (schedule.cron === "") return "on request";
+  const times = [schedule, ...(schedule.more ?? [])].map(
+    (each) => `${each.cron} (${each.timezone})`,
+  );
+  return `${times.join(", ")}${schedule.isSuspended ? ", suspended" : ""}`;
 }

@@ -208,6 +208,7 @@ export function listInputs(size: number, nowMs: number): Inputs {
     steerService: [{ params: { ...web, namespace: "copy" }, body: { action: "restart" } }],
     scaleService: [{ params: { ...web, namespace: "copy" }, body: { replicas: 0 } }],
     triggerJob: [{ params: job, body: {} }],
+    cancelJob: [{ params: job, body: {} }],
     suspendSchedule: [{ params: job, body: { isSuspended: true } }],
     setQuota: [{ ...shop, body: { services: 10_000 } }],
     removeService: [{ params: job }],

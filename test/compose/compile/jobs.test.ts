@@ -1,96 +1,84 @@
 import t from "tap";
 import { formatProblem } from "../../../src/compose/load/diagnostics.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
-import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import { assert } from "../../../src/lib/index.ts";
 
-function parse(service: string) {
-  const text = `services:\n  web:\n    image: web\n    ${service}\n`;
-  return parseManifest({ files: [{ name: "c.yaml", text }], environment: {} });
+const others: Readonly<Record<string, string>> = {
+  "sub/c.yaml": "jobs: {inner: {image: x, volumes: [./d:/d], triggers: {manual: true}}}",
+};
+
+function parse(...texts: readonly string[]) {
+  const files = texts.map((text, at) => ({ name: `${at}.yaml`, text }));
+  const readFile = (path: string) => others[path.replace("./", "")];
+  return parseManifest({ files, environment: {}, projectName: "shop", readFile });
 }
 
-function compile(service: string): ServiceSpec {
-  const parsed = parse(service);
-  if (parsed.kind === "invalid") throw new Error(parsed.problems.map(formatProblem).join("\n"));
-  const [spec] = parsed.manifest.services;
-  if (spec === undefined) throw new Error("no service");
-  return spec;
+function compile(...texts: readonly string[]) {
+  const parsed = parse(...texts);
+  assert(parsed.kind === "valid", JSON.stringify(parsed));
+  return parsed.manifest;
 }
 
-const valid: readonly {
-  readonly service: string;
-  readonly mode: ServiceSpec["mode"];
-  readonly schedule?: ServiceSpec["schedule"];
-}[] = [
-  {
-    service: "deploy: {mode: replicated-job}",
-    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 3 },
-  },
-  {
-    service: "deploy: {mode: replicated-job, replicas: 5}",
-    mode: { kind: "replicated-job", completions: 5, parallelism: 5, retries: 3 },
-  },
-  {
-    service: "{deploy: {mode: replicated-job, replicas: 5}, x-job: {parallelism: 2}}",
-    mode: { kind: "replicated-job", completions: 5, parallelism: 2, retries: 3 },
-  },
-  {
-    service: "deploy: {mode: global-job, restart_policy: {max_attempts: 7}}",
-    mode: { kind: "global-job", retries: 7 },
-  },
-  {
-    service: '{restart: "no", deploy: {mode: replicated-job}}',
-    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
-  },
-  {
-    service: "{restart: on-failure:2, deploy: {mode: replicated-job}}",
-    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 2 },
-  },
-  {
-    service: 'x-schedule: "*/5 * * * *"',
-    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 3 },
-    schedule: { cron: "*/5 * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false },
-  },
-  {
-    service:
-      "{deploy: {mode: global-job}, x-schedule: {cron: '@daily', timezone: Europe/Berlin, overlap: replace, suspend: true}}",
-    mode: { kind: "global-job", retries: 3 },
-    schedule: { cron: "@daily", timezone: "Europe/Berlin", overlap: "replace", isSuspended: true },
-  },
-];
+const job = (triggers: string) => `jobs: {a: {image: x, triggers: {${triggers}}}}`;
+const utc = { timezone: "UTC" };
 
-t.test("a job is compiled from Compose keys, with retries from its restart policy", async (t) => {
-  for (const { service, mode, schedule } of valid) {
-    const spec = compile(service.startsWith("{") ? `<<: ${service}` : service);
-    t.strictSame(spec.mode, mode, service);
-    t.strictSame(spec.schedule, schedule, service);
-    t.equal(spec.template.restart.condition, "none", "it is not restarted in place");
-  }
+for (const [triggers, expected] of [
+  ["manual: true", { cron: "", ...utc }],
+  ["manual: true, x-suspend: true", { cron: "", ...utc, isSuspended: true }],
+  ["manual: false, schedule: ['@daily']", { cron: "@daily", ...utc, refusesManualRun: true }],
+  [
+    "schedule: [{cron: '@daily', timezone: Europe/Paris, concurrency: queue}, '@weekly', {cron: '@hourly', missed_fires: skip}]",
+    {
+      ...{ cron: "@daily", timezone: "Europe/Paris", queuesRun: true },
+      more: [
+        { cron: "@weekly", ...utc },
+        { cron: "@hourly", ...utc, skipsMissed: true },
+      ],
+    },
+  ],
+  ["schedule: ['@daily']", { cron: "@daily", ...utc }],
+] as const) {
+  t.test(`a job with ${triggers} is not retried, and is exported as it is`, async (t) => {
+    const manifest = compile(job(triggers));
+    const [spec] = manifest.services;
+    t.strictSame(spec?.schedule, { overlap: "forbid", isSuspended: false, ...expected });
+    t.has(spec?.mode, { kind: "replicated-job", retries: 0 });
+    t.strictSame(compile(renderManifestText(manifest)).services, manifest.services);
+  });
+}
+
+t.test("jobs are overridden, extended and included as services are", async (t) => {
+  const { services } = compile(
+    `include: [sub/c.yaml]\n${job("schedule: ['@daily']")}`,
+    "jobs: {a: {image: y}, b: {extends: {service: inner, file: sub/c.yaml}, x-job: {deadline: 2h}}}",
+  );
+  t.strictSame(
+    services.map(({ name, template, schedule, runDeadlineMs }) =>
+      [name, template.image, schedule?.cron, template.mounts[0]?.source, runDeadlineMs].join(),
+    ),
+    ["a,y,@daily,,", "b,x,,./sub/d,7200000", "inner,x,,./sub/d,"],
+  );
 });
 
-const invalid: readonly (readonly [string, RegExp])[] = [
-  ["x-schedule: 0 3 * *", /c\.yaml:4:17: .*`x-schedule` must be a schedule.*five fields/s],
-  ["x-schedule: {cron: '@daily', timezone: Mars}", /time zone such as `Europe\/Berlin`/],
-  ["x-schedule: {timezone: UTC}", /`x-schedule\.cron` must be a schedule such as/],
-  ["x-schedule: {cron: '@daily', overlap: maybe}", /`forbid`, `allow` or `replace`/],
-  ["x-schedule: {cron: '@daily', suspended: true}", /unknown key `suspended`.*`suspend`/s],
+const manual = job("manual: true");
+for (const [texts, problem] of [
   [
-    "<<: {deploy: {mode: replicated}, x-schedule: '@daily'}",
-    /a service with `x-schedule` is a job, so its mode cannot be `replicated`/,
+    [`services: {a: {image: x}}\n${manual}`],
+    /0.yaml:2:8: `a` is the name of a service and of a job/,
   ],
-  [
-    "deploy: {mode: replicated-job, restart_policy: {condition: any}}",
-    /a job cannot be restarted after it has succeeded/,
-  ],
-  ["<<: {restart: always, deploy: {mode: global-job}}", /a job cannot be restarted/],
-  ["x-job: {parallelism: 2}", /`x-job` is for jobs only/],
-  ["deploy: {mode: global-job, replicas: 2}", /mode `global-job` runs once on every node/],
-  ["deploy: {mode: replicated-job, replicas: 5000}", /from 1 to 1000 completions, not 5000/],
-];
-
-t.test("invalid job settings are rejected with their position", async (t) => {
-  for (const [service, message] of invalid) {
-    const parsed = parse(service);
-    const text = parsed.kind === "invalid" ? parsed.problems.map(formatProblem).join("\n") : "";
-    t.match(text, message, service);
-  }
-});
+  [["services: {a: {image: x}}", manual], /1.yaml:1:8: `a` is the name of a service and of a job/],
+  [["jobs: {a: {image: x}}"], /the job `a` has no `triggers`/],
+  [["jobs: [a]"], /`jobs` must be a plain map/],
+  [[job("manual: false")], /never start the job/],
+  [[job("schedule: ['0 3 * *']")], /1:44: `0 3 \* \*` is not a schedule/],
+  [[job("schedule: [{timezone: UTC}]")], /cron/],
+  [[`services: {b: {extends: a}}\n${manual}`], /the service `b` has `triggers`/],
+  [[`services: {b: {image: x, depends_on: [a]}}\n${manual}`], /only its `triggers` start/],
+  [["services: {a: {image: x, pre_start: [{command: x, volumes: [/a]}]}}"], /not supported/],
+] as const) {
+  t.test(`refused: ${texts.join(" and ")}`, async (t) => {
+    const parsed = parse(...texts);
+    t.match(parsed.kind === "invalid" && parsed.problems.map(formatProblem).join("\n"), problem);
+  });
+}

@@ -14,7 +14,8 @@ function roundTrip(text: string) {
 t.test("A rendered manifest parses to the same specs", async (t) => {
   for (const [key, rule] of Object.entries(keyTable.service)) {
     const isFile = ["env_file", "label_file", "extends", "profiles"].includes(key);
-    if (rule.status !== "supported" || isFile) continue;
+    // `triggers` are valid only in `jobs`, whose test covers their export.
+    if (rule.status !== "supported" || isFile || key === "triggers") continue;
     t.test(`with \`${key}\``, async (t) => {
       const web = {
         image: "web:1",

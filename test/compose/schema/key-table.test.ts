@@ -15,12 +15,16 @@ function service(values: Values): Values {
   return { services: { api: { image: "api:1" }, web }, ...declared };
 }
 
+const job = (values: Values): Values => ({ jobs: { web: { image: "web:1", ...values } } });
+
 /** Wraps the keys of each section in a minimal valid manifest. */
 const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   top: (values) => ({ services: { api: { image: "api:1" } }, ...values }),
   include: (values) => ({ include: [{ path: "./base.yaml", ...values }], ...service({}) }),
+  triggers: (values) => job({ triggers: { schedule: ["@daily"], ...values } }),
+  schedule: (values) => manifests.triggers({ schedule: [{ cron: "@daily", ...values }] }),
   service: (values) =>
-    service({
+    ("triggers" in values ? job : service)({
       ...("memswap_limit" in values && { mem_limit: "9m" }),
       ...("volumes_from" in values && { network_mode: "service:api" }),
       ...("x-auto-update" in values && { pull_policy: "daily" }),

@@ -149,6 +149,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
     scoped: (fixture) => ({ ...missing(fixture), body: { to: `${fixture.namespace}-empty` } }),
   },
   triggerJob: { role: "deploy", scoped: (fixture) => ({ ...service(fixture), body: {} }) },
+  cancelJob: { role: "deploy", scoped: (fixture) => ({ ...service(fixture), body: {} }) },
   suspendSchedule: {
     role: "deploy",
     scoped: (fixture) => ({ ...service(fixture), body: { isSuspended: true } }),

@@ -467,6 +467,7 @@ const script: Script = {
     ];
   },
   trigger_job: () => [{ service: job, nowMs }],
+  cancel_runs: () => [{ service: job, nowMs }],
   delete_run: () => [{ service: job, run: 2, nowMs }],
   edit_pod: ({ tasks }) => [
     {

@@ -76,7 +76,8 @@ t.test("a job rollback skips revisions whose run failed", async (t) => {
 t.test(
   "triggering during an active run is accepted only if the schedule allows overlap",
   async (t) => {
-    const refusal = "conflict: Run 1 of shop/web is still active. See: skein ps";
+    const refusal =
+      "conflict: Run 1 of shop/web is still active. To end it: skein job cancel shop/web";
     t.equal(describeOutcome(stateAfter(job, trigger), trigger), refusal);
     t.equal(
       describeOutcome(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger),

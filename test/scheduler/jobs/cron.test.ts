@@ -241,3 +241,45 @@ for (const seed of [1, 2, 3, 4]) {
     },
   );
 }
+
+const summarize = (cluster: FakeCluster) =>
+  runs(cluster).map(({ state }, at) => `${dueTimes(cluster)[at]} ${state}`);
+
+t.test("a job runs at each of its times, once, and without one only on request", async (t) => {
+  const cluster = clusterAt("2026-01-01T10:00:30Z");
+  cluster.put(scheduled({ cron: "" }));
+  cluster.run(minuteMs);
+  t.strictSame(runs(cluster), []);
+  const more = [{ cron: "3,4 11 * * *", timezone: "Europe/Paris" }];
+  cluster.put(scheduled({ cron: "*/2 * * * *", more, refusesManualRun: true }));
+  cluster.run(4 * minuteMs);
+  t.strictSame(dueTimes(cluster), ["10:02", "10:03", "10:04"]);
+  const trigger = { kind: "trigger_job", service: web, nowMs: cluster.now } as const;
+  t.match(apply(cluster.state, cluster.state.index + 1, trigger).outcome, {
+    message: /manual: false/,
+  });
+});
+
+t.test("a run that was missed is left out on request, but not one that has queued", async (t) => {
+  const cluster = clusterAt("2026-01-01T10:00:30Z", { workMs: 7 * minuteMs });
+  cluster.put(scheduled({ cron: "*/5 * * * *", queuesRun: true, skipsMissed: true }));
+  cluster.now += 6 * minuteMs;
+  cluster.run(11 * minuteMs);
+  t.strictSame(summarize(cluster), ["10:05 skipped", "10:10 succeeded", "10:15 active"]);
+});
+
+for (const end of ["is cancelled", "misses its deadline"]) {
+  t.test(`a run that ${end} fails, is stopped, and no longer blocks the next`, async (t) => {
+    const cluster = clusterAt("2026-01-01T10:00:30Z", { behaviourOf: () => "serves" });
+    const cancel = { kind: "cancel_runs", service: web, nowMs: cluster.now } as const;
+    cluster.put({ ...scheduled(), ...(end !== "is cancelled" && { runDeadlineMs: 20_000 }) });
+    t.throws(() => cluster.submit(cancel), /has no active run/);
+    cluster.run(45_000);
+    t.strictSame([summarize(cluster), cluster.running().length], [["10:01 active"], 1]);
+    if (end === "is cancelled") cluster.submit(cancel);
+    cluster.run(20_000);
+    t.strictSame(cluster.running(), []);
+    cluster.run(30_000);
+    t.strictSame(summarize(cluster), ["10:01 failed", "10:02 active"]);
+  });
+}

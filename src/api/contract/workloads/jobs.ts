@@ -16,6 +16,14 @@ export const routes = {
     body: z.strictObject({}),
     response: triggeredSchema,
   },
+  cancelJob: {
+    method: "POST",
+    path: "/v1/services/:namespace/:name/cancel",
+    summary: "End the active runs of a job as failed",
+    params: serviceParams,
+    body: z.strictObject({}),
+    response: committedSchema,
+  },
   suspendSchedule: {
     method: "POST",
     path: "/v1/services/:namespace/:name/suspend",

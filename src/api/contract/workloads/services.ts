@@ -38,8 +38,11 @@ export const jobViewSchema = z.object({
   retries: z.number(),
   schedule: z
     .object({
+      /** Empty if the job runs only on request. */
       cron: z.string(),
       timezone: z.string(),
+      /** Its other times. */
+      more: z.array(z.object({ cron: z.string(), timezone: z.string() })).optional(),
       overlap: z.enum(["forbid", "allow", "replace"]),
       isSuspended: z.boolean(),
     })

@@ -90,6 +90,7 @@ function formatScaling({ scaling }: WhyView): string {
 /** Describes a job's schedule, since it has no tasks to explain between runs. */
 function formatSchedule(service: string, { schedule, nextDueAt }: JobView, nowMs: number): string {
   if (schedule === null) return "";
+  if (schedule.cron === "") return `It runs only on request: skein job run ${service}\n`;
   if (schedule.isSuspended) {
     return `Its schedule is suspended. To resume it: skein cron resume ${service}\n`;
   }

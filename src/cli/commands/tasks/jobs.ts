@@ -15,7 +15,7 @@ export async function listJobs(
 ): Promise<void> {
   const query = { namespace: session.namespace };
   const services = await session.client.call("listServices", { query, signal: session.signal });
-  const jobs = services.filter(isJob).filter(({ job }) => !onlyScheduled || job.schedule !== null);
+  const jobs = services.filter(isJob).filter(({ job }) => !onlyScheduled || job.schedule?.cron);
   show(session, jobs, (found) =>
     onlyScheduled ? formatCronTable(found, session.now()) : formatJobTable(found, session.now()),
   );
@@ -58,11 +58,12 @@ function formatCronTable(jobs: readonly Job[], nowMs: number): string {
     headings,
     jobs.map(({ namespace, name, job }) => {
       const run = job.runs.at(-1);
+      const times = job.schedule ? [job.schedule, ...(job.schedule.more ?? [])] : [];
       return [
         namespace,
         name,
-        job.schedule?.cron ?? "",
-        job.schedule?.timezone ?? "",
+        times.map(({ cron }) => cron).join("; "),
+        [...new Set(times.map(({ timezone }) => timezone))].join("; "),
         job.schedule?.isSuspended ? "yes" : "no",
         run === undefined ? "-" : formatAge(run.startedAt, nowMs),
         run?.state ?? "-",
@@ -121,6 +122,14 @@ export async function triggerJob(
   }
   const text = `run ${response.run} of ${namespace}/${service.name} ${detach ? "started" : "succeeded"}\n`;
   show(session, response, () => text);
+}
+
+/** `skein job cancel NAME` */
+export async function cancelJob(session: Session, name: string): Promise<void> {
+  const { namespace, name: job } = await findJob(session, name);
+  const request = { params: { namespace, name: job }, body: {}, signal: session.signal };
+  const response = await session.client.call("cancelJob", request);
+  show(session, response, () => `cancelled ${namespace}/${job}\n`);
 }
 
 /** `skein cron suspend NAME` and `skein cron resume NAME` */

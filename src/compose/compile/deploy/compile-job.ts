@@ -99,7 +99,7 @@ export function compileJobMode(
 /**
  * Compiles a job's restart policy. Its tasks are never restarted in place: the leader creates a new
  * task for each retry, so that retries can move to another node and all are counted.
- * `isImplied` means that only another service's `depends_on` makes it a job.
+ * `isImplied` means that `depends_on` or `triggers` make it a job, which Compose would not retry.
  */
 export function compileJobRestart(
   service: Section,

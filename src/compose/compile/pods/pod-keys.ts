@@ -13,6 +13,7 @@ const podKeys = [
   "x-autoscale",
   "x-schedule",
   "x-job",
+  "triggers",
   "x-placement",
   "x-machines",
   "platform",

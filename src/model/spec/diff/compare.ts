@@ -106,6 +106,7 @@ function flattenSpec(spec: ServiceSpec): Map<string, string> {
   set("schedule", spec.schedule);
   set("job", spec.batch);
   set("hook", spec.hook);
+  set("deadline", spec.runDeadlineMs && durationLiteral(spec.runDeadlineMs));
   each(fields, "service label", Object.entries(spec.labels));
   each(
     fields,

@@ -129,6 +129,7 @@ export function admit(
     case "steer_rollout":
     case "stop_task":
     case "delete_run":
+    case "cancel_runs":
     case "trigger_job":
     case "suspend_schedule":
       return checkService(tenant, command.service);

@@ -8,6 +8,7 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
 import { runsAtMostOnce } from "../migrations.ts";
+import { sameValue } from "../same-value.ts";
 import type { Task } from "../task.ts";
 
 /** Starts a run of a job now, regardless of its schedule. */
@@ -29,10 +30,14 @@ export function triggerJob(
     const message = `${key} runs only once. ${runOnceAgainRemedy}`;
     return rejected(state, "invalid", message);
   }
+  if (service.spec.schedule?.refusesManualRun) {
+    const message = `${key} has \`manual: false\`, so only its schedule starts it. Remove that from its \`triggers\`.`;
+    return rejected(state, "invalid", message);
+  }
   const runs = service.runs ?? [];
   const active = runs.find((run) => run.state === "active");
   if (active !== undefined && service.spec.schedule?.overlap !== "allow") {
-    const message = `Run ${active.number} of ${key} is still active. See: skein ps`;
+    const message = `Run ${active.number} of ${key} is still active. To end it: skein job cancel ${key}`;
     return rejected(state, "conflict", message);
   }
   const number = Math.max(0, ...runs.map((run) => run.number)) + 1;
@@ -67,6 +72,26 @@ export function deleteRun(
     run.number === number ? { ...run, isDismissed: true as const } : run,
   );
   return accepted({ ...state, services: withEntry(state.services, key, { ...next, runs }) });
+}
+
+/** The scheduler then stops their tasks. A schedule goes on, so its cancelled run raises no alert. */
+export function cancelRuns(
+  state: ClusterState,
+  { service: key, nowMs }: CommandOf<"cancel_runs">,
+): ApplyResult {
+  const service = state.services.get(key);
+  if (!service?.runs?.some((run) => run.state === "active"))
+    return rejected(state, "conflict", `${key} has no active run. See: skein job ls`);
+  const end = {
+    state: "failed",
+    endedAtMs: nowMs,
+    message: "It was cancelled.",
+    failure: null,
+    ...(service.spec.schedule && ({ isDismissed: true } as const)),
+  } as const;
+  const runs = service.runs.map((run) => (run.state === "active" ? { ...run, ...end } : run));
+  const next = { ...service, runs, version: state.index };
+  return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
 /** Adds the outcome of a task to its run. */
@@ -167,6 +192,7 @@ export function dueAfterChange(
   const isSame =
     known?.cron === schedule.cron &&
     known.timezone === schedule.timezone &&
+    sameValue(known.more, schedule.more) &&
     known.isSuspended === schedule.isSuspended;
   const fromNowMs = clampToLastRun(before, nowMs);
   return { dueAfterMs: isSame ? (before?.dueAfterMs ?? fromNowMs) : fromNowMs };

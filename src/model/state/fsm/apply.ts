@@ -13,7 +13,7 @@ import { putAutomation, removeAutomation } from "./apply-automations.ts";
 import { markVolume } from "./apply-claims.ts";
 import { updateClusterBackup } from "./apply-cluster-backup.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
-import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
+import { cancelRuns, deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { recordKeyHolders, rotateKey, usesRetiredKey } from "./apply-keys.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
 import {
@@ -194,6 +194,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return stopTask(state, command);
     case "delete_run":
       return deleteRun(state, command);
+    case "cancel_runs":
+      return cancelRuns(state, command);
     case "trigger_job":
       return triggerJob(state, command);
     case "suspend_schedule":

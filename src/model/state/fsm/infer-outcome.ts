@@ -49,6 +49,7 @@ function affectedServices(
     case "steer_service":
     case "stop_task":
     case "delete_run":
+    case "cancel_runs":
       return [command.service];
     default:
       return undefined;

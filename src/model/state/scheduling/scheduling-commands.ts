@@ -53,6 +53,8 @@ export const schedulingCommandSchemas = [
     run: z.int().positive(),
     nowMs: z.number(),
   }),
+  /** Ends the active runs of a job as failed. */
+  z.object({ kind: z.literal("cancel_runs"), service: serviceKeySchema, nowMs: z.number() }),
 ] as const;
 
 export type SchedulingCommand = Readonly<z.infer<(typeof schedulingCommandSchemas)[number]>>;
