@@ -3,6 +3,7 @@ import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 import { joinCluster } from "../process-cluster.ts";
@@ -92,6 +93,21 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     const bad = await node.skein("job", "run", "broken");
     t.equal(bad.status, 1);
     t.equal((await node.skein("job", "run", "nobody")).status, 6);
+  });
+
+  await t.test("job cancel ends a run that hangs", async (t) => {
+    const up = await one.up({ hung: { ...shell("sleep 3600"), "x-schedule": "@yearly" } });
+    t.equal(up.status, 0, up.stderr);
+    const isRunning = async () =>
+      (await docker("ps", "-q", "--filter", "label=skein.service=kinds/hung")) !== "";
+    const cancel = () => node.skein(..."job cancel hung".split(" "));
+    await node.skein("job", "run", "--detach", "hung");
+    await until("it runs", isRunning);
+    t.match(await cancel(), { status: 0, stdout: /cancelled kinds/ });
+    await until("it has stopped", async () => !(await isRunning()));
+    matchWhole(t, (await jobOf("hung"))?.runs, [{ state: "failed", message: /cancelled/ }]);
+    t.match((await cancel()).stderr, /has no active run/);
+    await node.skein("rm", "hung");
   });
 
   await t.test("completions and parallelism", async (t) => {
