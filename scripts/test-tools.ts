@@ -51,6 +51,9 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     "apache2-utils": "/usr/bin/htpasswd",
     e2fsprogs: "/sbin/mke2fs",
     fish: "/usr/bin/fish",
+    glewlwyd: "/usr/bin/glewlwyd",
+    // Otherwise Glewlwyd's package would try to set up a database in MariaDB.
+    "dbconfig-sqlite3": "/usr/share/dbconfig-common/internal/dbc-sqlite3",
     gnupg: "/usr/bin/gpg-agent",
     "golang-go": "/usr/bin/go",
     "dpkg-dev": "/usr/bin/dpkg-scanpackages",

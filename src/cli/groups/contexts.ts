@@ -55,7 +55,8 @@ export function addContextCommands(program: Command): void {
       .argument("[NAME]", "the context to save it as (default: the current one)")
       .argument("[HOST...]", "HOST[:PORT], tried in this order; needed the first time")
       .option("--fingerprint <HEX>", "identifies the cluster; needed the first time")
-      .option("--client-id <ID>", "selects a provider, if the cluster trusts several"),
+      .option("--client-id <ID>", "selects a provider, if the cluster trusts several")
+      .option("--device", "confirm a code on any device, instead of opening a browser here"),
     async (session, [name, hosts], options) =>
       (await load.login()).login(session, optionalString(name), stringList(hosts), options),
   );

@@ -60,6 +60,7 @@ function addTrustCommands(program: Command, token: Command): void {
       .argument("<NAME>")
       .requiredOption("--issuer <URL>", "the provider, as in the claim iss of its ID tokens")
       .option("--client-id <ID>", "the client through which people sign in; not for CI jobs")
+      .option("--client-secret <SECRET>", "only for Google, where it is not confidential")
       .option("--claim <NAME=VALUE>", "a claim that the ID token must have; repeatable", collect)
       .requiredOption("--role <ROLE>", "viewer, deploy or admin")
       .option(...namespacePrefixFlag)

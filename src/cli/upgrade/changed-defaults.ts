@@ -7,6 +7,7 @@ import { messageOf } from "../../lib/index.ts";
 import { compareWithRelease } from "../../lib/releases.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import type { Session } from "../session/session.ts";
+import { trustRuleDefaults } from "./changed-trust-rules.ts";
 
 type ReportSession = Pick<Session, "client" | "note" | "signal">;
 
@@ -51,7 +52,7 @@ async function findAffectingDefaults({ client, signal }: ReportSession) {
   const services = await client.call("listServices", { query: {}, signal });
   const specs = services.map(({ spec }) => spec);
   const found: AffectingDefault[] = [];
-  for (const row of changedDefaults) {
+  for (const row of [...changedDefaults, ...trustRuleDefaults]) {
     const affected =
       row.when === "deploy" && row.listAffected === undefined
         ? specs.filter(row.hasOldDefault).map(serviceKeyOf)

@@ -46,10 +46,19 @@ export function findMismatch(
     if (nowMs - Number(iat) * 1_000 > maxPersonTokenAgeMs) return "it was issued too long ago";
   }
   for (const { name, value } of spec.claims) {
-    if (!hasValue(claims[name], value)) return `${name} is ${quote(claims[name])}, not "${value}"`;
-    if (name === "email" && hasUnverifiedEmail(claims)) return "the email address is not verified";
+    if (!hasValue(claims[name], value)) return describeDifference(claims, name, value);
+    if (name === "email" && !hasVerifiedEmail(claims))
+      return "the email address is not marked as verified. Require a group or sub instead";
   }
   return undefined;
+}
+
+function describeDifference(claims: Claims, name: string, wanted: string): string {
+  // Entra ID only refers to the groups of a person who has more than 200.
+  const isElsewhere = Object.hasOwn(Object(claims["_claim_names"]), name);
+  if (isElsewhere)
+    return `the provider has left ${name} out of the token, as it does with too many. Require roles instead`;
+  return `${name} is ${quote(claims[name])}, not "${wanted}"`;
 }
 
 /**
@@ -74,7 +83,7 @@ export function combineRules(matching: readonly TrustRule[]) {
 
 /** Names the workflow or the person. GitLab's `sub` has the project and the branch. */
 export function nameHolder(claims: Claims): string {
-  const email = hasUnverifiedEmail(claims) ? undefined : claims["email"];
+  const email = hasVerifiedEmail(claims) ? claims["email"] : undefined;
   const candidates = [claims["workflow_ref"], email, claims["preferred_username"], claims["sub"]];
   const name = candidates.find((each) => typeof each === "string" && each !== "");
   return escapeControls(String(name).replace(/\s/g, " ")).slice(0, maxNameLength);
@@ -92,7 +101,8 @@ function hasValue(claim: unknown, wanted: string): boolean {
   );
 }
 
-/** Some providers send no such claim, and some send it as text. */
-function hasUnverifiedEmail({ email_verified: isVerified = true }: Claims): boolean {
-  return String(isVerified) !== "true";
+/** Entra ID has a claim of its own for that, and some providers send the value as text. */
+function hasVerifiedEmail(claims: Claims): boolean {
+  const isVerified = claims["email_verified"] ?? claims["xms_edov"];
+  return isVerified === true || isVerified === "true";
 }

@@ -4,14 +4,13 @@ import t, { type Test } from "tap";
 import { parse } from "yaml";
 import { printCredential, printKubeconfig } from "../../../src/cli/commands/cluster/kubeconfig.ts";
 import { login } from "../../../src/cli/commands/cluster/login.ts";
-import { connect, selectContext } from "../../../src/cli/session/connection.ts";
+import { connect } from "../../../src/cli/session/connection.ts";
 import { changeContexts } from "../../../src/cli/session/contexts/context-file.ts";
-import type { Session } from "../../../src/cli/session/session.ts";
-import { assert } from "../../../src/lib/index.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { CiIssuer, githubClaims, gitlabClaims } from "../../features/oidc/ci-issuer.ts";
 import { signal, startNode, toClaims } from "../../features/oidc/harness.ts";
-import { approveSignIn, clientId, startProvider } from "../../features/oidc/provider.ts";
+import { clientId, startProvider } from "../../features/oidc/provider.ts";
+import { createWorkstation } from "./workstation.ts";
 
 /** A cluster that trusts the group `ops` of a real provider, and Ann's workstation. */
 async function setUp(t: Test) {
@@ -19,30 +18,7 @@ async function setUp(t: Test) {
   const claims = toClaims({ groups: "ops" });
   const rule = { issuer: provider.issuer, clientId, claims, namespaces: ["shop"] };
   await node.setRule("ops", rule);
-  const file = join(shortDirectory(t), "contexts.json");
-  const environment = { SKEIN_CONFIG: file };
-  const printed: string[] = [];
-  const note = (text: string) => {
-    if (text.startsWith("To sign in")) approveSignIn(text, "ann").catch(t.threw);
-  };
-  const print = (text: string) => printed.push(text);
-  const base = { environment, signal, output: "table", now: Date.now, note, print };
-  const session = base as unknown as Session;
-  /** Connects as a new command does. */
-  const open = () => connect({}, environment, selectContext({}, environment));
-  return {
-    ...{ node, provider, rule, file, environment, session, printed, open },
-    signIn: (fingerprint = node.fingerprint) =>
-      login(session, "prod", [node.host], { fingerprint }),
-    whoami: () => open().call("whoami", { signal }),
-    /** Makes the saved token due for renewal, or expired. */
-    age: (times: { renewAtMs: number; expiresAtMs?: number } = { renewAtMs: 0 }) =>
-      changeContexts(environment, (saved) => {
-        const { prod } = saved.contexts;
-        assert(prod?.login !== undefined, "Ann has signed in");
-        return { ...saved, contexts: { prod: { ...prod, login: { ...prod.login, ...times } } } };
-      }),
-  };
+  return { node, provider, rule, ...createWorkstation(t, node) };
 }
 
 t.test("a person signs in once, and commands renew the token without a prompt", async (t) => {
@@ -150,8 +126,10 @@ t.test("the kubeconfig of a sign-in holds no token, even for an admin", async (t
 
 t.test("a sign-in trusts only the given cluster, and overwrites no token", async (t) => {
   const { node, environment, session, signIn } = await setUp(t);
-  await t.rejects(signIn("0".repeat(64)), { code: "not_trusted" });
-  await t.rejects(signIn("skein1_secret"), { message: /^--fingerprint must be the 64 \D+$/ });
+  await t.rejects(signIn({ fingerprint: "0".repeat(64) }), { code: "not_trusted" });
+  await t.rejects(signIn({ fingerprint: "skein1_secret" }), {
+    message: /^--fingerprint must be the 64 \D+$/,
+  });
   await t.rejects(login(session, "ghcr.io", [], {}), { message: /skein registry login/ });
   await node.removeRule("ops");
   await t.rejects(signIn(), { message: /no trust rule for people/ });

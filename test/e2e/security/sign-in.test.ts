@@ -51,7 +51,7 @@ t.test("a person signs in, deploys, and loses access", { timeout }, async (t) =>
     /^ops +deploy +shop +60 min .*groups=ops/m,
   );
 
-  const login = start(`login prod ${address} --fingerprint ${fingerprint}`);
+  const login = start(`login prod ${address} --fingerprint ${fingerprint} --device`);
   const exited = once(login, "exit");
   const [prompt] = await once(createInterface(login.stderr), "line");
   await approveSignIn(prompt, "ann");

@@ -25,11 +25,11 @@ t.test("a rule that could admit strangers is refused", async (t) => {
     [gitlab, "project_path=my-group/my-project"],
     [gitlab, "sub=project_path:a/b:ref_type:branch:ref:main"],
     [gitlab, "user_login=ann", people],
-    ["https://accounts.google.com", "picture=x", people],
+    ["https://accounts.google.com", "email_verified=true", people],
     [other, ""],
     [other, "build_branch=main"],
     [other, "", people],
-    [other, "email_verified=true&name=Ann&ref=main", people],
+    [other, "email_verified=true&xms_edov=true&ref=main", people],
   ];
   for (const each of cases) t.match(check(...each), /not yours\. Require/, JSON.stringify(each));
 });
@@ -45,6 +45,21 @@ t.test("a rule that names its repository, group or person is accepted", async (t
     ["http://127.0.0.1:9000/realms/a", "email=ann@example.com", people],
   ];
   for (const each of cases) t.equal(check(...each), undefined, JSON.stringify(each));
+});
+
+t.test("a rule for people has no claim that they can choose, even beside a group", async (t) => {
+  for (const claim of ["preferred_username", "upn", "name", "picture"]) {
+    t.match(check(other, `${claim}=ann`, people), `people can choose their ${claim} `);
+    t.match(check(other, `groups=staff&${claim}=ann`, people), `people can choose their ${claim} `);
+  }
+  t.equal(check(other, "sub=pipeline:7&name=deploy"), undefined, "a job has no profile");
+});
+
+t.test("a client's secret is refused where a stranger could use it", async (t) => {
+  const client = { ...people, clientSecret: "s" };
+  t.equal(check("https://accounts.google.com", "hd=example.com", client), undefined);
+  t.match(check(other, "groups=ops", client), /^clientSecret: .* Register a public client/);
+  t.match(check(other, "sub=a", { clientSecret: "s" }), /^clientSecret: .* Add its ID/);
 });
 
 t.test("an insecure issuer, a pattern and an admin with namespaces are refused", async (t) => {

@@ -108,20 +108,42 @@ t.test("a person's token must be fresh, for this client, and its email verified"
   const exchange = async (more: Claims) =>
     await node.exchange(await issuer.sign({ sub: "7", aud: "cli", email, ...more }));
   t.has(await exchange({ email_verified: true }), { name: email });
+  t.has(await exchange({ xms_edov: true }), { name: email }, "as Entra ID says it");
   for (const [more, reason] of [
     [{ aud: node.fingerprint }, /rule ann: the audience is/],
     [{ aud: ["cli", "wiki"], azp: "wiki" }, /issued to the client "wiki"/],
     [{ iat: nowSeconds() - 900 }, /issued too long ago/],
-    [{ email_verified: false }, /not verified/],
-    [{ email_verified: "false", sub: "8" }, /not verified/],
+    [{ email_verified: false }, /not marked as verified/],
+    [{ email_verified: "false", sub: "8" }, /not marked as verified/],
+    [{ xms_edov: false, sub: "9" }, /not marked as verified/],
+    [{ sub: "10" }, /not marked as verified/],
   ] as const) {
     await t.rejects(exchange(more), refused);
     t.match(lastDetails(), reason);
   }
-  t.equal(node.audit.at(-1)?.by.tokenName, "8", "an unverified address names nobody");
+  t.equal(node.audit.at(-1)?.by.tokenName, "10", "an unverified address names nobody");
   t.strictSame(await node.anonymous.call("listProviders", { signal }), [
     { issuer: issuer.url, clientId: "cli" },
   ]);
+});
+
+t.test("a stored rule admits nobody by a name that people can choose", async (t) => {
+  const { node, issuer, lastDetails } = await setUp(t);
+  const person = { groups: "staff", preferred_username: "ann" };
+  const rule = { issuer: issuer.url, clientId: "cli", claims: toClaims(person) };
+  const spec = { ...rule, role: "admin", ttlMs: 60_000 } as const;
+  await node.submit({ kind: "put_automation", record: { kind: "trustRule", name: "ann", spec } });
+  await t.rejects(node.exchange(await issuer.sign({ ...person, sub: "8", aud: "cli" })), refused);
+  t.match(lastDetails(), /rule ann: claims: people can choose their preferred_username/);
+});
+
+t.test("the audit log says when the provider has left the groups out", async (t) => {
+  const { node, issuer, lastDetails } = await setUp(t);
+  const claims = toClaims({ groups: "ops" });
+  await node.setRule("ops", { issuer: issuer.url, clientId: "cli", claims });
+  const idToken = await issuer.sign({ sub: "7", aud: "cli", _claim_names: { groups: "src1" } });
+  await t.rejects(node.exchange(idToken), refused);
+  t.match(lastDetails(), /rule ops: the provider has left groups out .* Require roles instead/);
 });
 
 t.test("a rule for people admits no CI job, whatever its audience and groups", async (t) => {

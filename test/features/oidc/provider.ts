@@ -13,7 +13,7 @@ export const clientId = "skein";
 const hourSeconds = 3_600;
 const fortnightSeconds = 14 * 24 * hourSeconds;
 
-export async function startProvider(t: Pick<TestScope, "teardown">) {
+export async function startProvider(t: Pick<TestScope, "teardown">, { isDeviceOnly = false } = {}) {
   const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.teardown(() => void server.close());
@@ -25,19 +25,25 @@ export async function startProvider(t: Pick<TestScope, "teardown">) {
     isDown: false,
     refreshes: 0,
   };
+  const grants = ["urn:ietf:params:oauth:grant-type:device_code", "refresh_token"];
   const provider = new Provider(state.issuer, {
     clients: [
       {
         client_id: clientId,
         token_endpoint_auth_method: "none",
         id_token_signed_response_alg: "ES256",
-        grant_types: ["urn:ietf:params:oauth:grant-type:device_code", "refresh_token"],
-        response_types: [],
+        application_type: "native",
+        grant_types: isDeviceOnly ? grants : [...grants, "authorization_code"],
+        response_types: isDeviceOnly ? [] : ["code"],
+        redirect_uris: isDeviceOnly ? [] : ["http://127.0.0.1:7949/callback"],
       },
     ],
     jwks: { keys: [await exportJWK(privateKey)] },
     // The library prints a warning for each of these settings that is left at its default.
     adapter: createStore,
+    renderError: (context, error) => {
+      context.body = error;
+    },
     features: {
       devInteractions: { enabled: false },
       deviceFlow: {
@@ -87,7 +93,11 @@ export async function startProvider(t: Pick<TestScope, "teardown">) {
 
 /** A form that signs in any account, and grants the client all that it asks for. */
 async function serveSignIn(provider: Provider, request: IncomingMessage, response: ServerResponse) {
-  if (request.method === "GET") return void response.end(`<form action="${request.url}"></form>`);
+  if (request.method === "GET") {
+    const fields = '<input name="login"><button>Sign in</button>';
+    response.setHeader("content-type", "text/html");
+    return void response.end(`<form method="post" action="${request.url}">${fields}</form>`);
+  }
   const accountId = new URLSearchParams(await text(request)).get("login") ?? "";
   const { params } = await provider.interactionDetails(request, response);
   const grant = new provider.Grant({ accountId, clientId });
@@ -114,10 +124,14 @@ function createStore(): Adapter {
   };
 }
 
+export function findUrl(prompt: string): URL {
+  return new URL(/open (\S+)/.exec(prompt)?.[1] ?? "");
+}
+
 /** Does what a browser does with the URL that `skein login` prints: submits each form. */
 export async function approveSignIn(prompt: string, account: string): Promise<void> {
   const cookies = new Map<string, string>();
-  let url = new URL(/open (\S+)/.exec(prompt)?.[1] ?? "");
+  let url = findUrl(prompt);
   let body: URLSearchParams | null = null;
   for (;;) {
     const headers = { cookie: [...cookies.values()].join("; ") };

@@ -26,12 +26,13 @@ function connect(specs: readonly ServiceSpec[], objects: readonly object[] = [],
     listServices: specs.map((spec) => ({ spec })),
     backup: { services: specs, hasObjects: objects.length > 0, ...backup },
     backupObjects: { objects },
+    listTrustRules: { rules: [] },
   };
   const call = async (route: string) => responses[route] ?? [];
   const client = { call } as unknown as Session["client"];
   const notes: string[] = [];
   const session = quietSession(client, { note: (text) => notes.push(text) });
-  return { session, notes };
+  return { session, notes, responses };
 }
 
 async function listAffected(specs: readonly ServiceSpec[], change: RegExp) {
@@ -51,6 +52,18 @@ t.test("an upgrade lists whom each default affects, when, and what keeps it", as
   t.match(
     text,
     /shop\/web\n.*exits with 0.* whose file has a restart policy, `replicas` or `mode` does not change/,
+  );
+});
+
+t.test("an upgrade lists the trust rules that may stop admitting people", async (t) => {
+  const { session, responses } = connect([]);
+  const claims = ["preferred_username", "email", "groups"];
+  const rules = claims.map((name) => ({ name, clientId: "cli", claims: [{ name, value: "a" }] }));
+  responses["listTrustRules"] = { rules };
+  const found = await reportChangedDefaults(session, to07);
+  t.strictSame(
+    found.map(({ affected }) => affected),
+    [["trust rule preferred_username"], ["trust rule email"]],
   );
 });
 

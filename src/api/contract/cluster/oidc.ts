@@ -17,6 +17,7 @@ const trustRuleViewSchema = z.object({
   name: z.string(),
   issuer: z.string(),
   clientId: z.string().optional(),
+  clientSecret: z.string().optional(),
   claims: z.array(z.object({ name: z.string(), value: z.string() })),
   role: z.enum(["viewer", "deploy", "admin"]),
   /** Absent if the rule covers all namespaces. */
@@ -24,7 +25,11 @@ const trustRuleViewSchema = z.object({
   ttlMs: z.number(),
 });
 
-const providerSchema = z.object({ issuer: z.string(), clientId: z.string() });
+const providerSchema = z.object({
+  issuer: z.string(),
+  clientId: z.string(),
+  clientSecret: z.string().optional(),
+});
 
 const exchangedTokenSchema = z.object({
   token: z.string(),

@@ -9,12 +9,16 @@ import {
   listProviders,
   parseFingerprint,
 } from "../../session/login/credential.ts";
-import { signInWithDevice } from "../../session/login/provider.ts";
 import { toSavedFields } from "../../session/login/saved-login.ts";
+import { signIn } from "../../session/login/sign-in.ts";
 import { type Session, show } from "../../session/session.ts";
 import { noteEnvironmentOverride, splitHosts, validateContextName } from "./context.ts";
 
-type LoginFlags = { readonly fingerprint?: string; readonly clientId?: string };
+type LoginFlags = {
+  readonly fingerprint?: string;
+  readonly clientId?: string;
+  readonly device?: boolean;
+};
 
 /** `skein login [NAME] [HOST...]`: saves the sign-in as a context, and switches to it. */
 export async function login(
@@ -28,10 +32,7 @@ export async function login(
   const cluster = { dial: createDial(hosts, environment), fingerprint };
   const providers = await listProviders(cluster, { signal });
   const provider = chooseProvider(providers, flags.clientId, saved?.login?.clientId);
-  const { idToken, refreshToken } = await signInWithDevice(provider, {
-    prompt: (url, code) => session.note(`To sign in, open ${url} and confirm the code ${code}\n`),
-    signal,
-  });
+  const { idToken, refreshToken } = await signIn(session, provider, flags);
   if (idToken === undefined) {
     const message = `${provider.issuer} has sent no ID token. Have an admin allow the scope openid there.`;
     throw new CliError("failed", message);

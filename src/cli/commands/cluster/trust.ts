@@ -22,6 +22,7 @@ type TrustFlags = Parameters<typeof resolveNamespaces>[2] &
   YesFlag & {
     readonly issuer: string;
     readonly clientId?: string;
+    readonly clientSecret?: string;
     readonly claim?: readonly string[];
     readonly role: string;
     readonly ttl?: string;
@@ -36,12 +37,12 @@ export async function setTrustRule(
   flags: TrustFlags,
 ): Promise<void> {
   const { client, signal } = session;
-  const { issuer, clientId, claim = [] } = flags;
+  const { issuer, clientId, clientSecret, claim = [] } = flags;
   const role = parseRole(flags.role, clientRoles);
   const namespaces = resolveNamespaces(session, role, flags);
   const claims = claim.map(parseClaim);
   const ttlMs = flags.ttl === undefined ? defaultTtlMs : parseTtl(flags.ttl);
-  const body = { issuer, clientId, claims, role, namespaces, ttlMs };
+  const body = { issuer, clientId, clientSecret, claims, role, namespaces, ttlMs };
   const covered = await listCoveredNamespaces(session, flags.namespacePrefix);
   const { fingerprint, rules } = await client.call("listTrustRules", { signal });
   const current = rules.find((rule) => rule.name === name);
@@ -64,10 +65,12 @@ export async function setTrustRule(
     );
 }
 
-function listRuleSettings({ clientId, claims, namespaces, ttlMs }: TrustRuleSpec): Setting[] {
+function listRuleSettings(rule: TrustRuleSpec): Setting[] {
+  const { clientId, clientSecret, claims, namespaces, ttlMs } = rule;
   const required = claims.map(({ name, value }) => `${name}=${value}`);
   return [
     ...singleFlag("--client-id", clientId),
+    ...singleFlag("--client-secret", clientSecret),
     ...repeatedFlag("--claim", required),
     ...repeatedFlag("the limit to", namespaces),
     ...singleFlag("--ttl", ttlMs === defaultTtlMs ? undefined : durationLiteral(ttlMs)),

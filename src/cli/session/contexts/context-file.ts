@@ -27,6 +27,7 @@ export type Context = {
 export type Login = {
   readonly issuer: string;
   readonly clientId: string;
+  readonly clientSecret?: string | undefined;
   readonly refreshToken?: string | undefined;
   /** Of the cluster's CA. */
   readonly fingerprint: string;

@@ -47,7 +47,7 @@ export function createSavedLogin(
 
 /** The fields of a context for a new token. During a key rotation, that names the next CA. */
 export async function toSavedFields(
-  login: Pick<Login, "issuer" | "clientId" | "refreshToken">,
+  login: Pick<Login, "issuer" | "clientId" | "clientSecret" | "refreshToken">,
   { token, ...times }: Credential,
 ): Promise<Pick<Context, "token" | "login">> {
   const { decodeToken } = await import("../../../transport/token.ts");
@@ -76,8 +76,11 @@ async function renew(
   const refreshed = { ...login, refreshToken: tokens.refreshToken ?? login.refreshToken };
   // The old refresh token is spent, even if the exchange fails.
   save({ login: refreshed });
-  if (tokens.idToken === undefined)
-    throw new CodedError("unauthorized", `${login.issuer} has sent no new ID token.`);
+  // The standard allows that. It is no refusal, so the current token is used until it expires.
+  if (tokens.idToken === undefined) {
+    const message = `${login.issuer} has sent no new ID token. To sign in again: skein login ${name}`;
+    throw new CodedError("failed", message);
+  }
   const cluster = { dial, fingerprint: login.fingerprint };
   const signal = timeoutSignal(exchangeTimeoutMs);
   const { credential } = await exchangeIdToken(cluster, tokens.idToken, { signal });

@@ -57,9 +57,16 @@ export const oidcHandlers: Handlers<"oidc", Deps> = {
     permission: { role: "anyone" },
     handle: async (_, { state }) => {
       const providers = new Map<string, Provider>();
-      for (const { spec } of automationsOf(state.get(), kind)) {
+      // Of the rules that share a client, the one that was last given a secret provides it.
+      const rules = automationsOf(state.get(), kind).toSorted(
+        (a, b) => a.generation - b.generation,
+      );
+      for (const { spec } of rules) {
         const { issuer, clientId } = spec;
-        if (clientId !== undefined) providers.set(`${issuer} ${clientId}`, { issuer, clientId });
+        if (clientId === undefined) continue;
+        const key = `${issuer} ${clientId}`;
+        const clientSecret = spec.clientSecret ?? providers.get(key)?.clientSecret;
+        providers.set(key, { issuer, clientId, clientSecret });
       }
       return [...providers.values()];
     },

@@ -12,6 +12,8 @@ const spec = z.strictObject({
   issuer: text,
   /** The client through which people sign in. Absent in a rule for CI jobs. */
   clientId: text.optional(),
+  /** Google requires one even of an installed program. It is not confidential: any client gets it. */
+  clientSecret: text.optional(),
   /** All must match. A claim that is a list must contain the value. */
   claims: z.array(z.strictObject({ name: text, value: text })).max(20),
   role: z.enum(["viewer", "deploy", "admin"]),
