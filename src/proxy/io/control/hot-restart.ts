@@ -16,9 +16,11 @@ import { type ControlRequest, controlRequestSchema } from "../../control-protoco
 
 /** Set in the successor's environment to the version of this protocol. */
 const hotRestartVariable = "SKEIN_SUCCESSION";
-const hotRestartTimeoutMs = 9_000;
+/** The old proxy serves meanwhile, and a busy host takes over ten seconds to start a new one. */
+const hotRestartTimeoutMs = 30_000;
 /** A large table gets more time: a minute for 50,000 tasks. */
 const replayBytesPerMs = 250;
+const maxReplayMs = 60_000;
 
 /** `orders` holds the control frames to replay, in base64 because the IPC channel carries JSON. */
 type HotRestartState = { readonly sockets: readonly ListenerDescriptor[]; readonly orders: string };
@@ -46,7 +48,7 @@ export async function startSuccessor(options: {
   );
   const timer = setTimeout(
     () => failed.abort(new Error("it did not start serving in time")),
-    Math.min(hotRestartTimeoutMs + orders.length / replayBytesPerMs, 10 * hotRestartTimeoutMs),
+    hotRestartTimeoutMs + Math.min(orders.length / replayBytesPerMs, maxReplayMs),
   );
   const nextMessage = () => once(child, "message", { signal: failed.signal });
   try {
