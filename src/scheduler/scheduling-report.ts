@@ -48,5 +48,6 @@ export function traitsOf(report: NodeReport) {
     isUpgrading,
     cannotWrite: report.cannotWrite,
     lacksPodFilter: report.lacksPodFilter,
+    lacksMemoryLimits: report.lacksMemoryLimits,
   };
 }

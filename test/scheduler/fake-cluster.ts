@@ -112,6 +112,7 @@ export class FakeCluster {
   kernel = "6.15.0";
   readonly unwritable = new Set<string>();
   readonly withoutPodFilter = new Set<string>();
+  readonly withoutMemoryLimits = new Set<string>();
   readonly #members = new Map<NodeId, Member>();
   readonly #capacities = new Map<NodeId, NodeReport["capacity"]>();
   readonly #platforms = new Map<NodeId, NodeReport["platform"]>();
@@ -449,6 +450,7 @@ export class FakeCluster {
         .filter((task) => this.#awaiting.get(id)?.(task) ?? false)
         .map((task) => task.id),
       ...(this.unwritable.has(id) && { cannotWrite: true }),
+      ...(this.withoutMemoryLimits.has(id) && { lacksMemoryLimits: true }),
       ...(this.withoutPodFilter.has(id) && { lacksPodFilter: true }),
       ...(this.#silentEngines.has(id) ? { isEngineSilent: true } : {}),
       ...(this.#options.hasPools && { replication: { freeBytes: 1_000 * GiB, pools: [] } }),

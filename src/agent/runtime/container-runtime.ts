@@ -153,6 +153,8 @@ export type RuntimeInfo = {
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   readonly equipment?: NodeDevices;
+  /** Its kernel has no memory controller, so it discards the memory limits of containers. */
+  readonly lacksMemoryLimits?: true;
   readonly directories?: EngineDirectories;
 };
 

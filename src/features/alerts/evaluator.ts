@@ -28,7 +28,11 @@ import { detectKeyRotationAlerts } from "./key-rotation-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
 import { detectNodeHookAlerts } from "./node-hook-alerts.ts";
 import { detectNotificationAlerts } from "./notification-alerts.ts";
-import { detectIgnoredAllowList, detectObjectAlerts } from "./object-alerts.ts";
+import {
+  detectIgnoredAllowList,
+  detectIgnoredMemoryLimit,
+  detectObjectAlerts,
+} from "./object-alerts.ts";
 import {
   detectDependencyAlerts,
   detectPendingAlerts,
@@ -159,6 +163,7 @@ export class AlertEvaluator {
       ...detectPolicyAlerts(context),
       ...detectObjectAlerts(context),
       ...services.flatMap(detectIgnoredAllowList),
+      ...services.flatMap((each) => detectIgnoredMemoryLimit(context, each)),
       ...detectClassAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),

@@ -1,10 +1,18 @@
 // Detects settings that will not work. The leader records those that follow from one Kubernetes
 // document. The others depend on the rest of the cluster, and are derived here.
 
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { splitServiceKey } from "../../lib/index.ts";
 import { filterIndex } from "../../lib/map-index.ts";
 import { hostRouteName } from "../../model/spec/network/ingress-patterns.ts";
-import { type ClusterState, sameValue, type Task, tasksOnNode } from "../../model/state/index.ts";
+import { hasMemoryLimit } from "../../model/spec/pod.ts";
+import {
+  type ClusterState,
+  nodeName,
+  sameValue,
+  type Task,
+  tasksOnNode,
+} from "../../model/state/index.ts";
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { listSelecting } from "../../model/state/objects/selecting-records.ts";
 import {
@@ -84,6 +92,30 @@ export function detectIgnoredAllowList({
       sinceMs: undefined,
       cause: "The service listens on its host's addresses, which x-network.allow does not protect.",
       remedy: "Remove network_mode, or replace x-network.allow with rules of the host's firewall.",
+      actions: [],
+    },
+  ];
+}
+
+/** The scheduler uses such a node only if no other can take the task. */
+export function detectIgnoredMemoryLimit(
+  { state, observations }: AlertContext,
+  { key, service, taskObservations }: EvaluatedService,
+): readonly AlertCandidate[] {
+  const unlimited = taskObservations.filter(
+    ({ task }) => shouldRun(task) && observations.reports.get(task.nodeId)?.lacksMemoryLimits,
+  );
+  if (unlimited.length === 0 || !hasMemoryLimit(service.spec.template)) return [];
+  const nodes = [...new Set(unlimited.map(({ task }) => nodeName(state, task.nodeId)))].sort();
+  return [
+    {
+      ...serviceSubject(key, "setting_ignored", "memory"),
+      severity: "warning",
+      tasks: unlimited.length,
+      sinceMs: undefined,
+      cause: `The service runs without its memory limit on ${nodes.join(", ")}, whose kernel has no memory controller.`,
+      remedy:
+        "Add cgroup_enable=memory to the kernel's command line, on Raspberry Pi OS in /boot/firmware/cmdline.txt, and reboot.",
       actions: [],
     },
   ];

@@ -164,3 +164,7 @@ export function mapImages(
   const others = pod.others.map((each) => ({ ...each, ...change(each.image) }));
   return { ...spec, template: { ...template, pod: { ...pod, others } } };
 }
+
+export function hasMemoryLimit(template: TaskTemplate): boolean {
+  return containersOf(template).some((each) => each.template.limits.memoryBytes !== undefined);
+}

@@ -62,6 +62,8 @@ export type NodeReport = {
   readonly isDialOutOnly?: boolean;
   /** The node has no firewall that could enforce network policies. */
   readonly lacksPodFilter?: boolean;
+  /** Its engine runs containers without their memory limits. */
+  readonly lacksMemoryLimits?: boolean;
   /**
    * The container engine has been unresponsive for a long time, so the node cannot start or stop
    * tasks.

@@ -65,6 +65,7 @@ export const reportFields = {
   isEngineSilent: { channel: "gossip", urgency: "immediate" },
   cannotWrite: { channel: "gossip", urgency: "immediate" },
   isDialOutOnly: { channel: "gossip", urgency: "immediate" },
+  lacksMemoryLimits: { channel: "gossip", urgency: "immediate" },
   lacksPodFilter: { channel: "gossip", urgency: "immediate" },
   sshPorts: { channel: "gossip", urgency: "immediate" },
   portAddresses: { channel: "gossip", urgency: "immediate" },

@@ -3,7 +3,7 @@
 import { release } from "node:os";
 import { type Agent, startImagePrefetch } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
-import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
+import { abortOnDispose, Cell, type ReadableCell, startController } from "../../lib/index.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import { maxClusterVersion, type NodeReport, type StorageProbe } from "../../model/state/index.ts";
 import { watchPortAddresses } from "../../proxy/controller/io/host-ports.ts";
@@ -113,6 +113,7 @@ export async function startReporting(
       statuses: agent.statuses,
       hasListed: agent.hasListed,
       isEngineSilent: agent.isEngineDown,
+      lacksMemoryLimits: watchMemoryLimits(context, agent, info),
       cannotWrite: disks.cannotWrite,
       eventsHead: sources.eventsHead,
       ...acked,
@@ -143,6 +144,29 @@ export async function startReporting(
     }),
   );
   return { warnings, componentWarnings };
+}
+
+/** An engine looks for the kernel's controllers at each of its starts. */
+function watchMemoryLimits(
+  { runtime, resources, clock, logger }: NodeContext,
+  { isEngineUnreachable }: ReportSources["agent"],
+  first: RuntimeInfo,
+): ReadableCell<boolean> {
+  const isLacking = new Cell(first.lacksMemoryLimits === true);
+  resources.use(
+    startController({
+      watch: [isEngineUnreachable],
+      reconcile: async (options) => {
+        if (isEngineUnreachable.get()) return;
+        isLacking.set((await runtime.info(options)).lacksMemoryLimits === true);
+      },
+      retryMaxMs: 60_000,
+      failureMessage: "cannot ask the container engine what it enforces",
+      clock,
+      logger,
+    }),
+  );
+  return isLacking;
 }
 
 /** Tells the clocks for tokens and for expiry how this node's clock differs from the others. */

@@ -3,6 +3,7 @@
 import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { clampCpuLimit, containersOf } from "../../model/spec/index.ts";
+import { hasMemoryLimit } from "../../model/spec/pod.ts";
 import { getNodeAttribute, sameValue } from "../../model/state/index.ts";
 import type { PlacementRefusal } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
@@ -29,7 +30,7 @@ type Ranked = { readonly node: NodeInfo; readonly rank: readonly number[] };
 
 /**
  * Chooses the node for one replica. Feasible nodes are ranked by, in order:
- * 1. whether the services that share its volumes can follow;
+ * 1. whether the services that share its volumes can follow, then whether its memory limit holds;
  * 2. its recent failures there, then a pod's preferred affinity and spread;
  * 3. its predecessor's node;
  * 4. its host paths, and the services that share them;
@@ -195,17 +196,20 @@ function createRanker(
   const isPlain =
     preferences.length === 0 && strategy === undefined && !request.template.sandbox?.scheduling;
   const podPreferences = topologyRanker(view, usages, request);
+  const needsLimit = hasMemoryLimit(request.template);
   return (candidate) => {
     const { id } = candidate.node;
     const usage = usages.of(id);
     const capacity = candidate.report?.capacity ?? noCapacity;
     const failed = failures.get(id) ?? 0;
+    const unlimited = Number(needsLimit && candidate.report?.lacksMemoryLimits === true);
     const notPreferred = Number(preferredNode !== undefined && id !== preferredNode);
     if (isPlain) {
       // Fast path for most services: a large plan builds half a million of these lists.
       const free = usage.memoryBytes - capacity.memoryBytes;
       return [
         conflicts(candidate),
+        unlimited,
         failed,
         notPreferred,
         missingPaths(candidate),
@@ -225,6 +229,7 @@ function createRanker(
         : [siblings.get(id) ?? 0, usage.tasks, usage.memoryBytes - capacity.memoryBytes];
     return [
       conflicts(candidate),
+      unlimited,
       failed,
       ...podPreferences(candidate),
       notPreferred,

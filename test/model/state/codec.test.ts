@@ -253,6 +253,7 @@ t.test("a report with every field round-trips", async (t) => {
     kernel: "6.12",
     cannotWrite: true,
     lacksPodFilter: true,
+    lacksMemoryLimits: true,
     isEngineSilent: true,
     digest: { index: 7, value: 2 ** 53 - 1 },
     images: [{ image: "web:2", isThere: false, failures: 1, ...uncoded("denied") }],

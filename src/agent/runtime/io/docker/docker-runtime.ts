@@ -209,6 +209,7 @@ class DockerRuntime implements ContainerRuntime {
       cpuMillis: Number(info.NCPU) * 1000,
       memoryBytes: Number(info.MemTotal),
       ...(devices && { equipment: devices }),
+      ...(info.MemoryLimit === false && { lacksMemoryLimits: true }),
       ...(directories && { directories }),
     };
   }
