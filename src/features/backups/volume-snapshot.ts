@@ -31,6 +31,7 @@ export function toSnapshotLabels(
     ...(backup.isArchive && { archive: "true" }),
     ...(isEmpty && { empty: "true" }),
     ...(bytes !== undefined && { bytes: String(bytes) }),
+    ...(backup.diskBytes !== undefined && { disk: String(backup.diskBytes) }),
     ...(siblings.length > 0 && { siblings: toListTag(siblings) }),
     ...toSetTags(backup),
   };
@@ -48,6 +49,7 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
       isEmpty: empty !== undefined,
       siblings: parseListTag(siblings),
       ...parseSetTags(tags),
+      ...(Number.isFinite(Number(tags["disk"])) && { diskBytes: Number(tags["disk"]) }),
       ...(tags["archive"] && { isArchive: true }),
       ...(tags["database"] && { database: tags["database"] }),
       ...parseCommandTags(tags),

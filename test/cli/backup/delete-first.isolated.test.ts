@@ -5,6 +5,7 @@ import t, { type Test } from "tap";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { findReadBlocker } from "../../../src/features/volumes/io/volume-locks.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
+import { limitFreeSpace } from "../../features/backups/free-space.ts";
 import { killedAfter } from "./restored-cluster.ts";
 import { startShop } from "./shop-with-uploads.ts";
 
@@ -59,6 +60,20 @@ t.test("a failed restore downloads what it has deleted, and nothing else", async
   t.strictSame([contentOf(), shop.listHalted()], [present, []]);
   await t.rejects(restore("shop", flags, killedAfter(saving, "replacing")), /has not finished/);
   restic.on("snapshots", "exit 1");
+  await restore("shop", { abort: true });
+  t.strictSame([contentOf(), shop.listHalted()], [present, []]);
+});
+
+t.test("a disk below its reserve stops no service, and still takes deleted data back", async (t) => {
+  const shop = await arrange(t);
+  const { restore, saving, contentOf, halted } = shop;
+  shop.addProjectBackup("damaged");
+  const disk = limitFreeSpace(t, 2 ** 20);
+  await t.rejects(restore("shop", flags, saving), /must stay free/);
+  t.strictSame([contentOf(), halted], [present, []]);
+  disk.freeBytes = 2 ** 40;
+  await t.rejects(restore("shop", flags, killedAfter(saving, "starting")), /has not finished/);
+  disk.freeBytes = 2 ** 20;
   await restore("shop", { abort: true });
   t.strictSame([contentOf(), shop.listHalted()], [present, []]);
 });

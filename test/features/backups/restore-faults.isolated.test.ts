@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { linkSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import t, { type Test } from "tap";
 import type { StorageState } from "../../../src/agent/runtime/index.ts";
 import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
@@ -13,6 +13,8 @@ import { volume } from "../../api/server/admission/fixture.ts";
 import { template } from "../../builders.ts";
 import { withPool } from "../services/pool.ts";
 import { createBackedUpNode, options } from "./backed-up-node.ts";
+import { measureContent } from "../../../src/features/backups/io/measure-content.ts";
+import { limitFreeSpace } from "./free-space.ts";
 import { fail, print } from "./scripted-restic.ts";
 
 const writeRows = 'mkdir "$target/data"; printf saved >"$target/data/rows"';
@@ -35,6 +37,26 @@ async function arrange(t: Test) {
     requestList: (within: string[]) => listBackups(context, { ...request, within }),
   };
 }
+
+t.test("no download begins without room, with or without present data", async (t) => {
+  const { restic, restore, backup, hostPath, root } = await arrange(t);
+  limitFreeSpace(t, 2 ** 30);
+  const large = { ...backup, bytes: 2 ** 30, diskBytes: 2 ** 30 };
+  for (const [name, replace] of [["data", true], [hostPath, true], [`${root}/new`, false]] as const)
+    await t.rejects(restore(name, { backup: large, replace }), /needs 1 GiB.*Free some space.$/);
+  t.strictSame(restic.callsOf("restore"), []);
+  await t.resolves(restore(hostPath, { backup: { ...large, diskBytes: 4096 } }), "holes take none");
+});
+
+t.test("holes and further hard links count in the size of data, but take no room", async (t) => {
+  const { mountpoint } = await arrange(t);
+  writeFileSync(`${mountpoint}/rows`, Buffer.alloc(2 ** 20, 1));
+  truncateSync(`${mountpoint}/rows`, 2 ** 30);
+  linkSync(`${mountpoint}/rows`, `${mountpoint}/same`);
+  const { bytes, diskBytes } = await measureContent(mountpoint, options);
+  t.equal(bytes, 2 ** 31);
+  t.ok(diskBytes < 2 ** 21, `${diskBytes} bytes`);
+});
 
 t.test("a download that fails leaves the present files, and nothing else", async (t) => {
   const { restic, restore, root, hostPath, mountpoint, world } = await arrange(t);

@@ -47,6 +47,8 @@ export const backupViewSchema = z.object({
   isArchive: z.boolean().optional(),
   /** The size of its files. Absent in backups of version 0.3. */
   bytes: z.number().optional(),
+  /** The disk space that they took, without holes and further hard links. Absent before 0.7. */
+  diskBytes: z.number().optional(),
   /** Set if the volume's command, or its database's own tool, ran before it was read. */
   command: z
     .object({

@@ -24,6 +24,8 @@ export type RestoreRequest = {
   readonly downloaded?: string;
   /** The present files are deleted before the download, which takes their place. */
   readonly deletesFirst?: boolean;
+  /** They are the deleted files themselves, which may take their room again, however little is left. */
+  readonly isReturn?: boolean;
   /** The dump that is going to be loaded in place of the database's files. */
   readonly dump?: RestoredData["dump"];
 };
@@ -82,16 +84,17 @@ async function fetchFiles(
   const { dump } = request;
   // A separate dump that nothing is going to load becomes a file, as any other.
   const separate = dump === undefined && backup.command?.snapshot ? backup.command : undefined;
-  const bytes = (backup.bytes ?? 0) + (separate?.bytes ?? 0);
-  const keepsFiles = downloaded !== undefined;
-  if (replace && !request.deletesFirst)
-    await requireRoom(deps, { volume, repository, directory, bytes, keepsFiles }, options);
-  using watching = new DisposableStack();
   // Such a download goes straight into the pool, which no other service writes to.
   const isInPool = !replace && deps.local.isPooled(volume);
-  const lowSpace = isInPool
-    ? []
-    : [watchRoom(deps, directory, { signal: abortOnDispose(watching) })];
+  const sizes = { volume, repository, backup, extraBytes: separate?.bytes ?? 0 };
+  const keepsFiles = downloaded !== undefined;
+  if (!isInPool && !request.deletesFirst)
+    await requireRoom(deps, { ...sizes, directory, replace, keepsFiles }, options);
+  using watching = new DisposableStack();
+  const lowSpace =
+    isInPool || request.isReturn
+      ? []
+      : [watchRoom(deps, directory, { signal: abortOnDispose(watching) })];
   const signal = AbortSignal.any([options.signal, ...lowSpace]);
   const opened = await openRepository(deps, access, options);
   const excluded =

@@ -94,6 +94,7 @@ export async function uploadData(
     ...labels,
     isEmpty: sizes.every(({ isEmpty }) => isEmpty),
     bytes: sizes.reduce((sum, { bytes }) => sum + bytes, 0),
+    diskBytes: sizes.reduce((sum, { diskBytes }) => sum + diskBytes, 0),
   };
   await using cleanup = new AsyncDisposableStack();
   let [path = ""] = paths;

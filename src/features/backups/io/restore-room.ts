@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { rename, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
+import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, codeOf, shellQuoteIfNeeded } from "../../../lib/index.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import { formatBytes } from "../../../lib/units.ts";
@@ -14,37 +15,45 @@ import { listRoots } from "./databases/restore-files.ts";
 type Sized = {
   readonly volume: string;
   readonly repository?: string | undefined;
-  /** The apparent size of the backup's files. */
-  readonly bytes: number;
+  readonly backup: Pick<BackupView, "bytes" | "diskBytes">;
 };
 
 type Download = Sized & {
   readonly directory: string;
   /** The present files stay until the restore has succeeded. */
   readonly keepsFiles: boolean;
+  /** The volume has data, which the backup is to replace. */
+  readonly replace: boolean;
+  /** What is downloaded beside the backup's files. */
+  readonly extraBytes: number;
 };
 
 /** What stays free, as for the copy of a backup. A small disk keeps a tenth of its size. */
 const maxReserveBytes = 512 * 2 ** 20;
 const spaceCheckMs = 250;
+const copyNote = " The files count twice, since they are copied to the volume's mount.";
 const deleteFirstOffer =
   "\nOr add --delete-first, which stops the services, backs up the present data, and deletes it before the download.";
 
-/**
- * Checks for room beside the present data. Only that data shows how much of a backup's size is
- * holes or hard links, so without it a refusal could be wrong.
- */
+/** Checks for room beside the present data, if there is any. */
 export async function requireRoom(deps: BackupDeps, download: Download, options: Abortable) {
-  const { volume, directory, keepsFiles } = download;
-  const { root, needed, allocated } = await estimate(deps, download, options);
-  if (root === undefined) return;
+  const { volume, backup, directory, keepsFiles, replace, extraBytes } = download;
+  const present = replace ? await estimate(deps, download, options) : undefined;
+  if (present?.root === undefined)
+    return await requireSpace(deps, directory, (backup.diskBytes ?? 0) + extraBytes);
+  const { root, allocated } = present;
+  const needed = present.needed + extraBytes;
   // A host path is renamed into place, and a pool grows by itself.
   const isPooled = deps.local.isPooled(volume);
   const isCopied = !volume.startsWith("/") && !isPooled && !(await canLink(directory, root));
   const neededForCopy = isCopied ? Math.max(0, needed - (keepsFiles ? 0 : allocated)) : 0;
   const isOneDisk = (await stat(directory)).dev === (await stat(root)).dev;
-  const offer = describeKeptCopy(deps, volume) + (keepsFiles && !isPooled ? deleteFirstOffer : "");
-  await requireSpace(deps, directory, needed + (isOneDisk ? neededForCopy : 0), offer);
+  const { free, reserve } = await readSpace(root);
+  const fitsInPlace = keepsFiles && !isPooled && free + allocated >= needed + reserve;
+  const offer = describeKeptCopy(deps, volume) + (fitsInPlace ? deleteFirstOffer : "");
+  if (isOneDisk && neededForCopy > 0)
+    await requireSpace(deps, directory, needed + neededForCopy, copyNote + offer);
+  await requireSpace(deps, directory, needed, offer);
   if (neededForCopy > 0) await requireSpace(deps, root, neededForCopy, offer);
 }
 
@@ -64,17 +73,22 @@ export async function requireRoomAfterDeletion(
   options: Abortable,
 ) {
   const { root, needed, allocated } = await estimate(deps, backup, options);
-  if (root !== undefined && needed > allocated) await requireSpace(deps, root, needed - allocated);
+  if (root !== undefined) await requireSpace(deps, root, needed - allocated);
 }
 
-/** The space that a backup needs, and that the present data takes. */
-async function estimate(deps: BackupDeps, backup: Sized, options: Abortable) {
-  const paths = (await listRoots(deps, backup, options)).map(({ path }) => path).filter(existsSync);
+/**
+ * The space that a backup needs, and that the present data takes. For a backup from before 0.7, only
+ * that data shows how much of its size is holes or hard links.
+ */
+async function estimate(deps: BackupDeps, sized: Sized, options: Abortable) {
+  const { bytes = 0, diskBytes } = sized.backup;
+  const paths = (await listRoots(deps, sized, options)).map(({ path }) => path).filter(existsSync);
   const [root] = paths;
-  if (root === undefined) return { root, needed: backup.bytes, allocated: 0 };
+  if (root === undefined) return { root, needed: 0, allocated: 0 };
   const allocated = await measure(paths, [], options);
+  if (diskBytes !== undefined) return { root, needed: diskBytes, allocated };
   const apparent = await measure(paths, ["--apparent-size", "--count-links"], options);
-  return { root, needed: Math.max(0, backup.bytes - Math.max(0, apparent - allocated)), allocated };
+  return { root, needed: Math.max(0, bytes - Math.max(0, apparent - allocated)), allocated };
 }
 
 /** A signal that aborts when the disk of a download runs low. */

@@ -75,8 +75,8 @@ const steps: Readonly<Record<RestoreStep, Step>> = {
   download: async (deps, subject, options) => {
     const { volume, repository } = subject.data;
     if (isDeletedFirst(subject.restore, subject.data)) {
-      const { bytes = 0 } = subject.source?.backup ?? {};
-      await requireRoomAfterDeletion(deps, { ...subject.data, bytes }, options);
+      const backup = subject.source?.backup ?? {};
+      await requireRoomAfterDeletion(deps, { ...subject.data, backup }, options);
     } else if (repository !== undefined) {
       options.report({ step: "downloading", volume });
       await downloadAhead(deps, await toRestoreRequest(deps, subject, options), options);
