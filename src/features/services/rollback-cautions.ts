@@ -16,7 +16,12 @@ import { describeRegainedAccess } from "./regained-access.ts";
 /** Undefined if the services can get these specs without a question. */
 export function listCautions(state: ClusterState, specs: readonly ServiceSpec[]) {
   const access = describeRegainedAccess(state, specs) ?? [];
-  const cautions = [...access, ...specs.flatMap((spec) => describeLeftData(state, spec, specs))];
+  // The rollback of a rename stops one service, and starts another with the same storage.
+  const mounts = specs.flatMap((spec) =>
+    spec.isStopped ? [] : replicaStorage(state, spec, spec.template, 1),
+  );
+  const mounted = new Set(mounts.map(({ name }) => name));
+  const cautions = [...access, ...specs.flatMap((spec) => describeLeftData(state, spec, mounted))];
   return cautions.length > 0 ? cautions : undefined;
 }
 
@@ -31,19 +36,15 @@ export function requireConfirmation(
 }
 
 /** A record learns of new files only after a while, so all storage that was in use counts. */
-function describeLeftData(state: ClusterState, spec: ServiceSpec, specs: readonly ServiceSpec[]) {
+function describeLeftData(state: ClusterState, spec: ServiceSpec, mounted: ReadonlySet<string>) {
   const key = serviceKeyOf(spec);
   const deployed = state.services.get(key)?.spec;
   if (deployed === undefined || deployed.isStopped) return [];
-  // The rollback of a rename stops one service, and starts another with the same storage.
-  const mounts = specs
-    .filter(({ isStopped }) => !isStopped)
-    .flatMap((each) => replicaStorage(state, each, each.template, 1));
   return listStorageUses(state, deployed).flatMap(({ name, target }) => {
     const location = storageOf(state)
       .get(name)
       ?.locations.find(({ lost }) => !lost);
-    if (location === undefined || mounts.some((mount) => mount.name === name)) return [];
+    if (location === undefined || mounted.has(name)) return [];
     const place = `${describeData(location.source ?? name)} on ${locationNodeName(state, location)}`;
     return `${key} leaves behind what it has written to ${target}. That stays in ${place}.`;
   });

@@ -64,19 +64,22 @@ t.test("a failed restore downloads what it has deleted, and nothing else", async
   t.strictSame([contentOf(), shop.listHalted()], [present, []]);
 });
 
-t.test("a disk below its reserve stops no service, and still takes deleted data back", async (t) => {
-  const shop = await arrange(t);
-  const { restore, saving, contentOf, halted } = shop;
-  shop.addProjectBackup("damaged");
-  const disk = limitFreeSpace(t, 2 ** 20);
-  await t.rejects(restore("shop", flags, saving), /must stay free/);
-  t.strictSame([contentOf(), halted], [present, []]);
-  disk.freeBytes = 2 ** 40;
-  await t.rejects(restore("shop", flags, killedAfter(saving, "starting")), /has not finished/);
-  disk.freeBytes = 2 ** 20;
-  await restore("shop", { abort: true });
-  t.strictSame([contentOf(), shop.listHalted()], [present, []]);
-});
+t.test(
+  "a disk below its reserve stops no service, and still takes deleted data back",
+  async (t) => {
+    const shop = await arrange(t);
+    const { restore, saving, contentOf, halted } = shop;
+    shop.addProjectBackup("damaged");
+    const disk = limitFreeSpace(t, 2 ** 20);
+    await t.rejects(restore("shop", flags, saving), /must stay free/);
+    t.strictSame([contentOf(), halted], [present, []]);
+    disk.freeBytes = 2 ** 40;
+    await t.rejects(restore("shop", flags, killedAfter(saving, "starting")), /has not finished/);
+    disk.freeBytes = 2 ** 20;
+    await restore("shop", { abort: true });
+    t.strictSame([contentOf(), shop.listHalted()], [present, []]);
+  },
+);
 
 t.test("nothing is deleted without its backup", async (t) => {
   const shop = await arrange(t);

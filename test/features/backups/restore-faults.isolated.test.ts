@@ -5,6 +5,7 @@ import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
 import { listBackups, restoreBackup } from "../../../src/features/backups/io/backup-requests.ts";
 import type { RestoreRequest } from "../../../src/features/backups/io/download.ts";
 import { inspectData, inspectOwnData } from "../../../src/features/backups/io/inspect-data.ts";
+import { measureContent } from "../../../src/features/backups/io/measure-content.ts";
 import { manifestName } from "../../../src/features/backups/io/snapshot-layout.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
 import { assert, Cell } from "../../../src/lib/index.ts";
@@ -13,7 +14,6 @@ import { volume } from "../../api/server/admission/fixture.ts";
 import { template } from "../../builders.ts";
 import { withPool } from "../services/pool.ts";
 import { createBackedUpNode, options } from "./backed-up-node.ts";
-import { measureContent } from "../../../src/features/backups/io/measure-content.ts";
 import { limitFreeSpace } from "./free-space.ts";
 import { fail, print } from "./scripted-restic.ts";
 
@@ -42,7 +42,11 @@ t.test("no download begins without room, with or without present data", async (t
   const { restic, restore, backup, hostPath, root } = await arrange(t);
   limitFreeSpace(t, 2 ** 30);
   const large = { ...backup, bytes: 2 ** 30, diskBytes: 2 ** 30 };
-  for (const [name, replace] of [["data", true], [hostPath, true], [`${root}/new`, false]] as const)
+  for (const [name, replace] of [
+    ["data", true],
+    [hostPath, true],
+    [`${root}/new`, false],
+  ] as const)
     await t.rejects(restore(name, { backup: large, replace }), /needs 1 GiB.*Free some space.$/);
   t.strictSame(restic.callsOf("restore"), []);
   await t.resolves(restore(hostPath, { backup: { ...large, diskBytes: 4096 } }), "holes take none");

@@ -22,9 +22,9 @@ export function withoutMembers(history: readonly Release[], removed: ReadonlySet
     const isAbandoned = hasLostWork && members.every(({ isDone }) => isDone);
     const outcome = isAbandoned && release.outcome === "active" ? "superseded" : release.outcome;
     const { formerMembers: known = [] } = release;
+    const listed = new Set([...members, ...known].map(({ name }) => name));
     const deleted = release.members
-      .filter(({ name }) => removed.has(name))
-      .filter(({ name }) => ![...members, ...known].some((each) => each.name === name))
+      .filter(({ name }) => removed.has(name) && !listed.has(name))
       .map(({ name, previous }): FormerMember => {
         return { name, isDeleted: true, ...(previous === undefined && { isNew: true }) };
       });

@@ -143,9 +143,10 @@ function planReturn(
     const hasFinished = entry?.hasFinished || runsOncePerRevision(step.spec);
     if (service === undefined && hasFinished) finished.push({ namespace, name, atMs: nowMs });
   }
+  const changed = new Set(specs.map(({ name }) => name));
   const unchanged = listProjectServices(state, namespace)
     .map(({ spec }) => spec)
-    .filter(({ name }) => !specs.some((spec) => spec.name === name));
+    .filter(({ name }) => !changed.has(name));
   const project = [...specs, ...unchanged];
   const values = listValuesToRestore(state, later, project, project.flatMap(backupSecretsOf));
   const command: CommandOf<"put_services"> = {
