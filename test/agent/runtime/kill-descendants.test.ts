@@ -12,7 +12,8 @@ t.test("each killed process is reaped by its own parent", async (t) => {
   const output = text(child.stdout);
   await once(child.stderr, "data");
   // On a busy host, the parents need longer than a round.
-  const sleep = async () => void (await until("the shell has ended", () => child.exitCode !== null));
+  const sleep = async () =>
+    void (await until("the shell has ended", () => child.exitCode !== null));
   await killDescendants({ ...systemClock, sleep }, child.pid ?? 0, new AbortController());
   t.equal(await output, "inner 137\nouter 0\n");
 });
