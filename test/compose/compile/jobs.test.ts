@@ -48,6 +48,12 @@ for (const [triggers, expected] of [
   });
 }
 
+t.test("a job may depend on a service", async (t) => {
+  const text =
+    "services: {db: {image: x}}\njobs: {a: {image: x, depends_on: [db], triggers: {manual: true}}}";
+  t.equal(compile(text).services[0]?.dependsOn?.[0]?.service, "db");
+});
+
 t.test("jobs are overridden, extended and included as services are", async (t) => {
   const { services } = compile(
     `include: [sub/c.yaml]\n${job("schedule: ['@daily']")}`,

@@ -228,7 +228,7 @@ for (const room of ["a copy", "the dump"]) {
       const output = `rows${argv[3]}`;
       for (const letter of output.slice(0, keptLength)) void print("stdout", letter);
       if (keptLength < output.length) exit(0);
-      else onInputEnd(() => exit(0));
+      else onInputEnd(() => exit(engine.exitCode));
     };
     await backUp();
     t.equal(readFileSync(stored, "utf8"), "rows");
@@ -238,6 +238,8 @@ for (const room of ["a copy", "the dump"]) {
     );
     t.match(restic.callsOf("backup --json --host=data ")[0], `dumpSnapshot=${storedId}`);
     t.has(row(), { state: "backed_up", method: "dump" });
+    engine.exitCode = 1;
+    await t.rejects(backUp(), /ended with status 1/);
     keptLength = 20;
     await t.rejects(backUp(), /has ended before the dump was complete/);
     t.equal(restic.callsOf("backup --json --host=data ").length, 1);
