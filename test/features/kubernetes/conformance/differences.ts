@@ -37,7 +37,7 @@ const furtherCauses: Readonly<Record<string, RegExp>> = {
 };
 
 const refusals = [
-  /Forbidden spec\.(replicas|completions|parallelism|metrics)$/,
+  /Forbidden spec\.(replicas|completions|parallelism|metrics(\[\d+\])?)$/,
   /Invalid .*\.(maxReplicas|averageUtilization|nfs\.server)$/,
   /Forbidden (provisioner|.*\.emptyDir\.medium)$/,
   /NotSupported reclaimPolicy$/,
