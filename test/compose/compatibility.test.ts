@@ -112,7 +112,9 @@ t.test("zero replicas disable a job, even one that others wait for", async (t) =
 t.test("the guide lists every key that is refused", async (t) => {
   const guide = new URL("../../docs/how-to/compose.md", import.meta.url);
   const [, listed = ""] = readFileSync(guide, "utf8").split("## What is refused");
-  const missing = Object.values(keyTable)
+  // One line covers the keys of a service that a step cannot have.
+  const ofStep = Object.entries(keyTable.pre_start).filter(([key]) => !(key in keyTable.service));
+  const missing = Object.values({ ...keyTable, pre_start: Object.fromEntries(ofStep) })
     .flatMap((keys) => Object.entries(keys))
     .filter(([, { status }]) => status === "not-yet" || status === "never-ignored")
     .flatMap(([key]) => (listed.includes(`\`${key}\``) ? [] : key));

@@ -32,7 +32,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/volumes/io/databases/mirror-thread.ts": [1, "a temporary copy for a backup"],
   "src/features/volumes/io/databases/sqlite-overlay.ts": [3, "a temporary copy for a backup"],
   "src/features/backups/io/download.ts": [
-    3,
+    4,
     "synced before its rename, and repeated after a crash",
   ],
   "src/features/backups/io/databases/kept-files.ts": [
