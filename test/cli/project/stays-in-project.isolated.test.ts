@@ -29,6 +29,7 @@ const refused = [
   "rollout resume deploy/web",
   "promote web --to prod -y",
   "job run nightly",
+  "job cancel nightly",
   "cron trigger nightly",
   "cron suspend nightly",
   "cron resume nightly",
