@@ -55,7 +55,7 @@ export class OutcomeChecker {
       : this.#describe("one side", sides);
   }
 
-  /** Whether a release waits, while a service that it may need is broken, and it has no new revision of that. */
+  /** Whether a release waits, while a service that it may need is broken and no part of it. */
   awaitsRepair(): boolean {
     const { releases, project, deploys } = this.#scenario;
     const active = releases.find(({ outcome }) => outcome === "active");
@@ -71,9 +71,7 @@ export class OutcomeChecker {
     return needed.some(
       (name) =>
         this.#unsettled.has(name) &&
-        !active.members.some(
-          (member) => member.name === name && member.previous !== member.revision,
-        ) &&
+        !active.members.some((member) => member.name === name) &&
         specs.some((spec) => spec.name === name && project.flawOf(name, spec.template)),
     );
   }
