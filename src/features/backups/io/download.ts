@@ -24,8 +24,8 @@ export type RestoreRequest = {
   readonly downloaded?: string;
   /** The present files are deleted before the download, which takes their place. */
   readonly deletesFirst?: boolean;
-  /** They are the deleted files themselves, which may take their room again, however little is left. */
-  readonly isReturn?: boolean;
+  /** It brings back what a failed restore has deleted, and may use the reserve of free space. */
+  readonly isRevert?: boolean;
   /** The dump that is going to be loaded in place of the database's files. */
   readonly dump?: RestoredData["dump"];
 };
@@ -92,7 +92,7 @@ async function fetchFiles(
     await requireRoom(deps, { ...sizes, directory, replace, keepsFiles }, options);
   using watching = new DisposableStack();
   const lowSpace =
-    isInPool || request.isReturn
+    isInPool || request.isRevert
       ? []
       : [watchRoom(deps, directory, { signal: abortOnDispose(watching) })];
   const signal = AbortSignal.any([options.signal, ...lowSpace]);

@@ -26,7 +26,7 @@ export async function deleteAndRestore(
     author,
     replace: true,
     deletesFirst: true,
-    isReturn: subject.restore.phase === "reverting",
+    isRevert: subject.restore.phase === "reverting",
     dump: data.dump,
   };
   await restoreVolume(deps, request, options);

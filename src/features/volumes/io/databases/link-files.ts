@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { mkdir, realpath, stat, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isPathWithin, readMounts } from "../../../../agent/runtime/io/mount-table.ts";
-import type { Abortable } from "../../../../lib/index.ts";
+import { type Abortable, messageOf } from "../../../../lib/index.ts";
 import { Semaphore } from "../../../../lib/semaphore.ts";
 import { pauseLimitMs } from "../../pause-together.ts";
 import { copyDirectoryAttributes } from "./copy-attributes.ts";
@@ -61,8 +61,13 @@ export async function linkFiles(
   let isFinished = false;
   held.defer(async () => {
     // The backup has ended by now. Without a history, the next one reads all files.
-    const released = isFinished ? await thread.call("release", deps).catch(() => []) : [];
-    for (const [root, history] of released) histories.set(root, history);
+    if (!isFinished) return;
+    try {
+      for (const [root, history] of await thread.call("release", deps))
+        histories.set(root, history);
+    } catch (error) {
+      deps.logger.warn({ error: messageOf(error) }, "the next backup has to read all files again");
+    }
   });
   const turn = new Semaphore(1);
   let keeping: Promise<void> | undefined;
