@@ -4,7 +4,7 @@ import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
 import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
-import { nextScheduledMs } from "../../model/spec/schedule-times.ts";
+import { missedAfterMs, nextScheduledMs } from "../../model/spec/schedule-times.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { areRevisionsEquivalent, type JobRun, type Service } from "../../model/state/index.ts";
 import { isWithheld } from "../../model/state/migrations.ts";
@@ -17,8 +17,6 @@ import { toClause } from "./grammar.ts";
 
 /** How far a run may reach past the next due time, if the one after that is further away. */
 const maxOverrunMs = 3_600_000;
-/** Long enough for a new leader to start a run that is due. */
-const missedAfterMs = 60_000;
 
 export function detectFailedRun(
   context: AlertContext,

@@ -252,7 +252,7 @@ const endReasons: Readonly<Record<JobRun["state"], EventDraft["reason"] | undefi
 };
 
 const overlapHints: Readonly<Partial<Record<JobRun["state"], string>>> = {
-  skipped: " If this recurs, lengthen the interval or change x-schedule.overlap.",
+  skipped: " If this recurs, check the job's schedule.",
   replaced: " No action is needed.",
 };
 

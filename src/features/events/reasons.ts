@@ -169,7 +169,7 @@ export const eventReasons = {
     "Find the cause with `skein logs`, then run the job again.",
   ),
   RunSkipped: warning(
-    "A scheduled run was skipped because the previous one was still active. To allow both, set `x-schedule.overlap`.",
+    "A scheduled run was skipped because the previous one was still active, or because its time was missed under `missed_fires: skip`. To allow two runs at once, set `x-schedule.overlap`.",
   ),
   RunReplaced: warning("A run was stopped and replaced by a newer one. No action is needed."),
   ScheduleSuspended: normal("A job's schedule was suspended."),

@@ -4,6 +4,9 @@ import { parseCron } from "./cron.ts";
 import { lastDueMs, nextDueMs } from "./cron-time.ts";
 import type { ScheduleSpec } from "./service-spec.ts";
 
+/** Long enough for a new leader to start a run that is due. */
+export const missedAfterMs = 60_000;
+
 function parseTimes({ more = [], ...first }: ScheduleSpec) {
   return [first, ...more].flatMap((time) => {
     const parsed = parseCron(time.cron);

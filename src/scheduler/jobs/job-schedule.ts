@@ -1,5 +1,5 @@
 import type { ServiceKey } from "../../lib/index.ts";
-import { listDueTimes, nextScheduledMs } from "../../model/spec/schedule-times.ts";
+import { listDueTimes, missedAfterMs, nextScheduledMs } from "../../model/spec/schedule-times.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service } from "../../model/state/index.ts";
 import { isMigration, isWithheld } from "../../model/state/migrations.ts";
@@ -11,9 +11,6 @@ import {
 import { explainDependency } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUnderWay } from "./running-migration.ts";
-
-/** Long enough for a change of the leader. */
-const missedAfterMs = 60_000;
 
 /**
  * Starts the job runs that are due: one per due time, or one per revision of an unscheduled job.

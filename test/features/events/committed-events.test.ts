@@ -306,7 +306,7 @@ t.test("job runs and schedule changes produce events", async (t) => {
     lines.slice(1).map((line) => line.replace(" service/shop/web", "")),
     [
       "RunStarted: Run 1 started (on schedule).",
-      "RunSkipped: Run 2: Run 1 was still going on. If this recurs, lengthen the interval or change x-schedule.overlap.",
+      "RunSkipped: Run 2: Run 1 was still going on. If this recurs, check the job's schedule.",
       "RunFailed: Run 1: exit code 4",
       "ScheduleSuspended: No runs start until it is resumed.",
       "ScheduleResumed: Runs that were due while it was suspended are skipped.",
