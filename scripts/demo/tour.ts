@@ -229,6 +229,8 @@ async function main(): Promise<void> {
     const before = (await runningTasks()).map((task) => task.containerId);
     const { stderr } = await third.skein("scale", "web=5");
     print(stderr);
+    // n2 may hear of the last replica after n3.
+    await until("n2 sees five replicas", async () => (await runningTasks()).length === 5);
     const after = (await runningTasks()).map((task) => task.containerId);
     const kept = before.filter((id) => after.includes(id)).length;
     print(`${kept} of ${before.length} kept, ${after.length - kept} new`);
