@@ -156,7 +156,7 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
       ),
   );
   const origin = command.kind === "put_services" ? command.release : undefined;
-  const { commit, promotedFrom, source } = origin ?? {};
+  const { commit, promotedFrom, source, restore } = origin ?? {};
   const members = orderMigrations(
     after,
     namespace,
@@ -177,6 +177,7 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
     ...(source && { source }),
     ...(promotedFrom && { promotedFrom }),
     ...(commit && { commit }),
+    ...(restore && { restore }),
     members,
     ...(values.length > 0 && { values }),
     ...(awaits.length > 0 && { awaits }),

@@ -14,6 +14,8 @@ export const releaseOriginSchema = z.object({
   source: z.int().positive().optional(),
   /** For a rollback, the revision whose template each spec restores, by the service's name. */
   revisions: z.record(z.string(), z.int().positive()).optional(),
+  /** The id of the restore that replaces data together with this release. */
+  restore: z.string().max(32).optional(),
   /** For a rollback, the services that it leaves on the newer side. */
   databases: z.array(z.string()).optional(),
 });

@@ -78,6 +78,8 @@ export type Release = {
   readonly promotedFrom?: string;
   readonly by?: Actor;
   readonly commit?: string;
+  /** The restore that came with it. What that has replaced is the data from before this release. */
+  readonly restore?: string;
   /** Sorted by name. */
   readonly members: readonly ReleaseMember[];
   /** The entries that `members` has lost, since the revisions of a service go with it. */
