@@ -1,7 +1,7 @@
 // A host and its present cluster, with the operations that are the same for every way to deploy.
 
 import type { ApiClient } from "../../src/api/client/client.ts";
-import { createSourceClient } from "../../src/automation/gitops/sync/io/source-client.ts";
+import { createLocalClient } from "../../src/automation/local-client/local-client.ts";
 import { prepareRestore } from "../../src/cli/backup/restore-state.ts";
 import { parseBackup, serializeBackup } from "../../src/client/backup/backup-format.ts";
 import { saveBlobs } from "../../src/client/backup/backup-synced-files.ts";
@@ -59,7 +59,7 @@ export class Site implements AsyncDisposable {
   async openSession(user: User) {
     const { api, content, clock } = this.cluster;
     const client = {
-      ...createSourceClient(api, await this.signIn(user)),
+      ...createLocalClient(api, await this.signIn(user)),
       download: ({ digest }: { readonly digest: string }) => content.read(digest),
     };
     return quietSession(client as unknown as ApiClient, { now: clock.now });

@@ -1,8 +1,8 @@
 // Follows the steps of a backup of data.
 
 import type { BackupStep } from "../../api/contract/storage/volume-backups.ts";
+import { createSparseReporter } from "../../client/rollout/step-reporters.ts";
 import { formatBytes } from "../../lib/units.ts";
-import { createSparseReporter } from "../output/progress.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 

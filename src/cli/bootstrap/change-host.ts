@@ -1,11 +1,11 @@
 // The changes that `skein node add` makes to one host.
 
 import { dirname } from "node:path";
+import { createProgressReporter } from "../../client/rollout/step-reporters.ts";
 import { messageOf, shellQuote } from "../../lib/index.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { installPaths } from "../install/paths.ts";
 import type { DaemonVariables } from "../install/variables.ts";
-import { createProgressReporter } from "../output/progress.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { findAwaitedLock, formatAptScript } from "./apt.ts";

@@ -1,8 +1,8 @@
 import type { ServiceView } from "../../api/contract/index.ts";
+import { awaitAccepted } from "../../client/rollout/await-accepted.ts";
 import type { FollowOptions } from "../../client/rollout/rollout-watch.ts";
 import { waitForRollout } from "../../client/rollout/wait.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
-import { awaitAccepted } from "../session/await-accepted.ts";
 import type { Session } from "../session/session.ts";
 
 /** {@link waitForRollout}, with the progress of image transfers and a hint after Ctrl-C. */

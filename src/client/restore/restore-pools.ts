@@ -1,10 +1,9 @@
 // The parts of a restore that pools do through operations of their own.
 
-import { codeOf, messageOf } from "../../../../lib/index.ts";
-import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
-import type { Session } from "../../../session/session.ts";
-import { fetchProtectedVolumes } from "../replication/find-protected.ts";
-import { followOperation } from "../replication/follow-operation.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import type { Restore, RestoredData } from "../../model/state/backups/restore-record.ts";
+import type { RolloutContext } from "../rollout/context.ts";
+import { fetchProtectedVolumes, followOperation } from "./follow-operation.ts";
 
 /** One volume of each pool. */
 export function listPools({ data: all }: Restore): readonly RestoredData[] {
@@ -18,27 +17,27 @@ export function isSnapshot({ group, repository }: RestoredData): boolean {
 }
 
 export async function restorePool(
-  session: Session,
+  context: RolloutContext,
   volume: string,
   snapshot: string,
 ): Promise<void> {
-  const { client, signal } = session;
+  const { client, signal } = context;
   const request = { params: { volume }, body: { snapshot }, signal };
   const { operation = 0 } = await client.call("restoreVolume", request);
-  await followOperation(session, { volume, kind: "restore", operation });
+  await followOperation(context, { volume, kind: "restore", operation });
 }
 
 /**
  * Lost data returns to its pool by itself, and the operation of an interrupted command continues.
  * Either keeps the database from starting, and the failure of neither concerns the restored data.
  */
-export async function awaitOperations(session: Session, restore: Restore): Promise<void> {
-  for (const { name: volume, operation } of await fetchProtectedVolumes(session)) {
+export async function awaitOperations(context: RolloutContext, restore: Restore): Promise<void> {
+  for (const { name: volume, operation } of await fetchProtectedVolumes(context)) {
     if (!operation || !restore.data.some((data) => data.volume === volume)) continue;
     const begun = { volume, kind: operation.kind, operation: operation.id };
-    await followOperation(session, begun).catch((error: unknown) => {
+    await followOperation(context, begun).catch((error: unknown) => {
       if (codeOf(error) !== "failed") throw error;
-      session.note(`warning: ${messageOf(error)}\n`);
+      context.note(`warning: ${messageOf(error)}\n`);
     });
   }
 }

@@ -1,31 +1,31 @@
 // Takes a restore through its phases. See docs/design/storage.md#restoring-data.
 
-import { hasReason } from "../../../../api/contract/problem.ts";
-import type { RouteInput } from "../../../../api/contract/routes.ts";
-import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
-import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
-import { waitForRollout } from "../../../../client/rollout/wait.ts";
-import { codeOf, messageOf, splitServiceKey } from "../../../../lib/index.ts";
-import { timeoutSignal } from "../../../../lib/io/system.ts";
-import { formatDuration } from "../../../../lib/units.ts";
+import { hasReason } from "../../api/contract/problem.ts";
+import type { RouteInput } from "../../api/contract/routes.ts";
+import type { RestoreStep } from "../../api/contract/storage/database-restores.ts";
+import type { BackupSource } from "../../api/contract/storage/volume-backups.ts";
+import { codeOf, messageOf, splitServiceKey } from "../../lib/index.ts";
+import { timeoutSignal } from "../../lib/io/system.ts";
+import { formatDuration } from "../../lib/units.ts";
 import type {
   Restore,
   RestoredData,
   RestorePhase,
-} from "../../../../model/state/backups/restore-record.ts";
+} from "../../model/state/backups/restore-record.ts";
 import {
   describeUnfinishedRestore,
   hasBegun,
   nameOfRestore,
   volumeOfRestore,
-} from "../../../../model/state/backups/restores.ts";
-import { CliError } from "../../../session/cli-error.ts";
-import type { Session } from "../../../session/session.ts";
-import { waitUntilStopped } from "../../deploy/wait-until-gone.ts";
-import { withProgress } from "../volume-transfer.ts";
-import { describeAlternative, describeRepetition, describeStep } from "./format-plan.ts";
+} from "../../model/state/backups/restores.ts";
+import type { RolloutContext } from "../rollout/context.ts";
+import { ClientError } from "../rollout/errors.ts";
+import { waitForRollout } from "../rollout/wait.ts";
+import { waitUntilStopped } from "../rollout/wait-until-gone.ts";
+import { describeAlternative, describeRepetition, describeStep } from "./describe-progress.ts";
 import { awaitOperations, isSnapshot, listPools, restorePool } from "./restore-pools.ts";
 import { savePresentData } from "./save-present-data.ts";
+import { withProgress } from "./volume-progress.ts";
 
 type Options = {
   readonly source: BackupSource;
@@ -47,43 +47,43 @@ function isSuperseded(error: unknown): boolean {
 
 /** The cluster records only the phase. Whatever happens within one can be repeated. */
 export class RestoreRun {
-  readonly #session: Session;
+  readonly #context: RolloutContext;
   readonly #options: Options;
   #restore: Restore;
 
-  constructor(session: Session, restore: Restore, options: Options) {
-    this.#session = session;
+  constructor(context: RolloutContext, restore: Restore, options: Options) {
+    this.#context = context;
     this.#restore = restore;
     this.#options = options;
   }
 
   /**
    * Returns the last record, which also has the services that were deployed meanwhile.
-   * @throws CliError if it has failed and was undone, or if it is unfinished.
+   * @throws ClientError if it has failed and was undone, or if it is unfinished.
    */
   async finish(): Promise<Restore> {
     const undone = `The restore of ${nameOfRestore(this.#restore)} was undone, and the data is as it was before.`;
     if (this.#restore.isReverted) {
       await this.abort();
-      throw new CliError("failed", `${undone} ${describeRepetition(this.#restore)}`);
+      throw new ClientError("failed", `${undone} ${describeRepetition(this.#restore)}`);
     }
     try {
       await this.#goForward();
     } catch (error) {
       const failed = this.#restore;
       const isUntouched = !hasBegun(failed);
-      if (isUntouched && this.#session.signal.aborted) return await this.#withdraw();
+      if (isUntouched && this.#context.signal.aborted) return await this.#withdraw();
       if (!isUntouched && this.#mayContinueAfter(error)) throw this.#toUnfinished(error);
       await this.abort().catch((cause: unknown) => {
         // The other command has caused the first error too.
         if (isSuperseded(cause)) throw cause;
         // Both may have failed in the same way, as when a node is down.
         const lines = new Set([error, cause].flatMap((each) => messageOf(each).split("\n")));
-        throw new CliError("failed", [...lines].join("\n"), { cause });
+        throw new ClientError("failed", [...lines].join("\n"), { cause });
       });
       if (isUntouched) throw error;
       const remedy = describeAlternative(failed);
-      throw new CliError("failed", `${messageOf(error)}\n${undone} ${remedy}`, { cause: error });
+      throw new ClientError("failed", `${messageOf(error)}\n${undone} ${remedy}`, { cause: error });
     }
     await this.#end().catch((error: unknown) => {
       throw this.#toUnfinished(error);
@@ -96,7 +96,7 @@ export class RestoreRun {
     const { phase, isReverted } = this.#restore;
     if (phase === "ending" && !isReverted) {
       const problem = `The restore of ${nameOfRestore(this.#restore)} has succeeded, and can no longer be aborted.`;
-      throw new CliError("conflict", `${problem} To start its clients, leave out --abort.`);
+      throw new ClientError("conflict", `${problem} To start its clients, leave out --abort.`);
     }
     try {
       if (phase !== "downloading" && phase !== "ending") await this.#revert();
@@ -112,12 +112,12 @@ export class RestoreRun {
     const body = { attempt: this.#restore.attempt };
     const signal = timeoutSignal(withdrawalTimeoutMs);
     try {
-      await this.#session.client.call("advanceRestore", { params, body, signal });
+      await this.#context.client.call("advanceRestore", { params, body, signal });
     } catch (error) {
       // The request that stops the services may have been on its way.
       throw this.#toUnfinished(error);
     }
-    throw new CliError("interrupted", "The restore was cancelled, and the data is unchanged.");
+    throw new ClientError("interrupted", "The restore was cancelled, and the data is unchanged.");
   }
 
   async #goForward(): Promise<void> {
@@ -129,7 +129,7 @@ export class RestoreRun {
     if (this.#restore.deletesFirst && (phase === "downloading" || phase === "saving")) {
       await this.#stop("saving");
       await this.#advance("replacing", {
-        saved: await savePresentData(this.#session, this.#restore),
+        saved: await savePresentData(this.#context, this.#restore),
       });
     }
     // Half of a dump or of a migration may be in the data, whereas a recovery just goes on.
@@ -148,10 +148,10 @@ export class RestoreRun {
     await this.#stop("replacing");
     for (const { volume, group, keptSnapshot, repository, id } of listPools(this.#restore)) {
       if (group !== undefined && keptSnapshot === undefined) await this.#keepPool(volume, group);
-      if (repository === undefined) await restorePool(this.#session, volume, id);
+      if (repository === undefined) await restorePool(this.#context, volume, id);
     }
     await this.#runStep("replace", (data) => !isSnapshot(data));
-    await awaitOperations(this.#session, this.#restore);
+    await awaitOperations(this.#context, this.#restore);
     await this.#runStep("prepare", ({ dump }) => dump !== undefined);
     await this.#setRevisions("to");
     // This adds the migrations that were still running when the services stopped.
@@ -162,14 +162,14 @@ export class RestoreRun {
   async #revert(): Promise<void> {
     await this.#stop("reverting");
     for (const { volume, keptSnapshot } of listPools(this.#restore))
-      if (keptSnapshot !== undefined) await restorePool(this.#session, volume, keptSnapshot);
+      if (keptSnapshot !== undefined) await restorePool(this.#context, volume, keptSnapshot);
     await this.#runStep("revert");
     await this.#setRevisions("from");
   }
 
   /** What cannot be deleted must not keep the clients stopped. */
   async #end(): Promise<void> {
-    const { client, signal, note } = this.#session;
+    const { client, signal, note } = this.#context;
     const warn = (error: unknown) => {
       if (signal.aborted || isSuperseded(error)) throw error;
       note(`warning: the files that the restore has kept were not deleted: ${messageOf(error)}\n`);
@@ -188,21 +188,21 @@ export class RestoreRun {
   async #stop(phase: "saving" | "replacing" | "reverting"): Promise<void> {
     const isStopped = this.#restore.phase === "replacing" && this.#restore.deletesFirst;
     const { databases, clients } = await this.#advance(phase);
-    if (phase === "reverting") this.#session.note("undoing the restore\n");
+    if (phase === "reverting") this.#context.note("undoing the restore\n");
     const keys = [...clients, ...databases].map(({ key }) => key);
-    if (keys.length > 0 && !isStopped) this.#session.note(`stopping ${keys.join(", ")}\n`);
-    const quiet = { ...this.#session, note: () => undefined };
+    if (keys.length > 0 && !isStopped) this.#context.note(`stopping ${keys.join(", ")}\n`);
+    const quiet = { ...this.#context, note: () => undefined };
     for (const { namespace, name } of keys.map(splitServiceKey))
       await waitUntilStopped(quiet, { namespace, service: name });
-    await awaitOperations(this.#session, this.#restore);
+    await awaitOperations(this.#context, this.#restore);
   }
 
   async #awaitDatabases(): Promise<void> {
-    await awaitOperations(this.#session, this.#restore);
+    await awaitOperations(this.#context, this.#restore);
     const keys = this.#restore.databases.map(({ key }) => splitServiceKey(key));
     for (const [namespace, own] of Map.groupBy(keys, (key) => key.namespace)) {
       const names = new Set(own.map(({ name }) => name));
-      await waitForRollout(this.#session, names, { namespace, isUpdate: false, changes: [] });
+      await waitForRollout(this.#context, names, { namespace, isUpdate: false, changes: [] });
     }
     const { databases } = this.#restore;
     await this.#runStep(
@@ -213,7 +213,7 @@ export class RestoreRun {
   }
 
   async #migrate(jobs: Restore["migrations"]): Promise<void> {
-    const { client, signal, note } = this.#session;
+    const { client, signal, note } = this.#context;
     for (const { key } of jobs) {
       const params = splitServiceKey(key);
       const { namespace, name } = params;
@@ -223,13 +223,13 @@ export class RestoreRun {
       const number =
         active?.number ?? (await client.call("triggerJob", { params, body: {}, signal })).run;
       const options = { namespace, isUpdate: false, run: { name, number } };
-      await waitForRollout(this.#session, new Set([name]), options);
+      await waitForRollout(this.#context, new Set([name]), options);
     }
   }
 
   /** The services are stopped, so no image starts on the files of another. */
   async #setRevisions(side: "from" | "to"): Promise<void> {
-    const { client, signal } = this.#session;
+    const { client, signal } = this.#context;
     for (const { key, revision } of this.#restore.databases) {
       if (revision === undefined) continue;
       const request = { params: splitServiceKey(key), query: { queue: "false" }, signal } as const;
@@ -243,13 +243,13 @@ export class RestoreRun {
   }
 
   async #keepPool(volume: string, group: string): Promise<void> {
-    const { client, signal } = this.#session;
+    const { client, signal } = this.#context;
     const { id } = await client.call("takeSnapshot", { params: { volume }, signal });
     await this.#advance("replacing", { kept: { group, snapshot: id } });
   }
 
   async #runStep(step: RestoreStep, applies = (_data: RestoredData) => true): Promise<void> {
-    const { client, signal, note, now } = this.#session;
+    const { client, signal, note, now } = this.#context;
     const { attempt, data: all } = this.#restore;
     const params = { volume: volumeOfRestore(this.#restore) };
     for (const [position, data] of all.entries()) {
@@ -259,7 +259,7 @@ export class RestoreRun {
       const startMs = now();
       let reports = 0;
       // The node sends a step every few seconds.
-      for await (const { warning } of withProgress(this.#session, stream)) {
+      for await (const { warning } of withProgress(this.#context, stream)) {
         if (warning) note(`warning: ${warning}\n`);
         const elapsedMs = now() - startMs;
         if (elapsedMs < (reports + 1) * progressIntervalMs) continue;
@@ -272,7 +272,7 @@ export class RestoreRun {
   }
 
   async #advance(phase: RestorePhase | undefined, results: Results = {}) {
-    const { client, signal } = this.#session;
+    const { client, signal } = this.#context;
     const params = { volume: volumeOfRestore(this.#restore) };
     const body = { attempt: this.#restore.attempt, phase, ...results };
     this.#restore = await client.call("advanceRestore", { params, body, signal });
@@ -282,14 +282,15 @@ export class RestoreRun {
   #mayContinueAfter(error: unknown): boolean {
     const lacksRepository = codeOf(error) === "invalid" && hasReason(error, "no_backup");
     const isInconclusive = [...unfinishedCodes, "busy"].includes(codeOf(error) ?? "");
-    return this.#session.signal.aborted || isInconclusive || lacksRepository;
+    return this.#context.signal.aborted || isInconclusive || lacksRepository;
   }
 
   #toUnfinished(error: unknown): unknown {
     if (isSuperseded(error)) return error;
     const remedy = describeUnfinishedRestore(this.#restore);
-    if (this.#session.signal.aborted) return new CliError("interrupted", remedy, { cause: error });
+    if (this.#context.signal.aborted)
+      return new ClientError("interrupted", remedy, { cause: error });
     const code = unfinishedCodes.find((known) => known === codeOf(error));
-    return new CliError(code ?? "failed", `${messageOf(error)}\n${remedy}`, { cause: error });
+    return new ClientError(code ?? "failed", `${messageOf(error)}\n${remedy}`, { cause: error });
   }
 }

@@ -1,5 +1,5 @@
 import { codeOf, messageOf } from "../../lib/index.ts";
-import { CliError } from "./cli-error.ts";
+import { ClientError } from "./errors.ts";
 
 /**
  * Waits for an accepted change. If the user interrupts or the daemon becomes unreachable, the error
@@ -11,11 +11,11 @@ export async function awaitAccepted<T>(signal: AbortSignal, wait: () => Promise<
   } catch (error) {
     if (signal.aborted) {
       const message = "Detached. The accepted change continues. See: skein ls";
-      throw new CliError("interrupted", message, { cause: error });
+      throw new ClientError("interrupted", message, { cause: error });
     }
     if (codeOf(error) !== "unreachable") throw error;
     const rest =
       "The change was accepted and continues. To follow it, run on another node: `skein --context local ls`";
-    throw new CliError("unreachable", `${messageOf(error)} ${rest}`, { cause: error });
+    throw new ClientError("unreachable", `${messageOf(error)} ${rest}`, { cause: error });
   }
 }

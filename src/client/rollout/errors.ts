@@ -21,3 +21,6 @@ export class ServiceError extends RolloutError {
     this.service = service;
   }
 }
+
+/** The failure of any other work that a client drives or follows. */
+export class ClientError extends CodedError<RolloutError["code"] | "interrupted"> {}

@@ -1,5 +1,5 @@
 import { formatDuration } from "../../lib/units.ts";
-import type { Session } from "../session/session.ts";
+import type { RolloutContext } from "./context.ts";
 
 const progressIntervalMs = 2_000;
 const sparseIntervalsMs = { first: 5_000, max: 120_000 };
@@ -8,7 +8,7 @@ const sparseIntervalsMs = { first: 5_000, max: 120_000 };
 export function createProgressReporter({
   note,
   now,
-}: Session): (step: string, progress?: string) => void {
+}: RolloutContext): (step: string, progress?: string) => void {
   let last = { step: "", progress: "", atMs: 0 };
   return (step, progress = "") => {
     if (
@@ -22,7 +22,7 @@ export function createProgressReporter({
 }
 
 /** Returns a reporter for work that may take hours. The time between its lines doubles. */
-export function createSparseReporter({ note, now }: Session): (activity: string) => void {
+export function createSparseReporter({ note, now }: RolloutContext): (activity: string) => void {
   const startMs = now();
   let dueMs = sparseIntervalsMs.first;
   return (activity) => {

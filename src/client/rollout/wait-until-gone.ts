@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { pluralize } from "../../../lib/index.ts";
-import { isHalted } from "../../../model/spec/service-queries.ts";
-import { awaitAccepted } from "../../session/await-accepted.ts";
-import { CliError, ignoreNotFound } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
+import { ignoreCodes, pluralize } from "../../lib/index.ts";
+import { isHalted } from "../../model/spec/service-queries.ts";
+import { awaitAccepted } from "./await-accepted.ts";
+import type { RolloutContext } from "./context.ts";
+import { ClientError } from "./errors.ts";
 
 const pollMs = 250;
 const terminalStatuses = new Set(["completed", "failed"]);
@@ -14,8 +14,8 @@ type TaskQuery = { readonly namespace: string; readonly service?: string };
  * Waits until no reachable node runs a removed task. Ignores the tasks of a service that is
  * deployed again meanwhile.
  */
-export async function waitUntilGone(session: Session, query: TaskQuery): Promise<void> {
-  await waitForTasks(session, query, async (tasks) =>
+export async function waitUntilGone(context: RolloutContext, query: TaskQuery): Promise<void> {
+  await waitForTasks(context, query, async (tasks) =>
     tasks.filter(({ desired }) => desired === "stopped"),
   );
 }
@@ -23,40 +23,42 @@ export async function waitUntilGone(session: Session, query: TaskQuery): Promise
 /**
  * Waits until a stopped service has no tasks, or a job with a suspended schedule only finished ones.
  *
- * @throws CliError `conflict` if it is started again
+ * @throws ClientError `conflict` if it is started again
  */
 export async function waitUntilStopped(
-  session: Session,
+  context: RolloutContext,
   query: Required<TaskQuery>,
 ): Promise<void> {
   const { namespace, service: name } = query;
-  await waitForTasks(session, query, async (tasks) => {
+  await waitForTasks(context, query, async (tasks) => {
     if (tasks.length === 0) return tasks;
-    const spec = await findSpec(session, query);
+    const spec = await findSpec(context, query);
     // Removing the service also stops its tasks.
     if (spec !== undefined && !isHalted(spec)) {
       const message = `${namespace}/${name} was started again while it was being stopped. See: skein ls`;
-      throw new CliError("conflict", message);
+      throw new ClientError("conflict", message);
     }
     // The scheduler stops tasks one by one, so wait for all of them. A job keeps its earlier runs.
     return spec?.schedule ? tasks.filter(({ status }) => !terminalStatuses.has(status)) : tasks;
   });
 }
 
-async function findSpec({ client, signal }: Session, query: Required<TaskQuery>) {
+async function findSpec({ client, signal }: RolloutContext, query: Required<TaskQuery>) {
   const params = { namespace: query.namespace, name: query.service };
-  const service = await client.call("getService", { params, signal }).catch(ignoreNotFound);
+  const service = await client
+    .call("getService", { params, signal })
+    .catch(ignoreCodes("not_found"));
   return service?.spec;
 }
 
 type Task = { readonly status: string; readonly desired: string };
 
 async function waitForTasks(
-  session: Session,
+  context: RolloutContext,
   query: TaskQuery,
   selectAwaited: (tasks: readonly Task[]) => Promise<readonly Task[]>,
 ): Promise<void> {
-  const { client, signal } = session;
+  const { client, signal } = context;
   let shown = -1;
   await awaitAccepted(signal, async () => {
     for (;;) {
@@ -65,7 +67,7 @@ async function waitForTasks(
       if (awaited.length === 0) return;
       // Finished tasks, such as a job's earlier runs, only await cleanup.
       const left = awaited.filter(({ status }) => !terminalStatuses.has(status)).length;
-      if (left !== shown && left > 0) session.note(`stopping ${pluralize(left, "task")} …\n`);
+      if (left !== shown && left > 0) context.note(`stopping ${pluralize(left, "task")} …\n`);
       shown = left;
       await sleep(pollMs, undefined, { signal });
     }

@@ -12,13 +12,10 @@ import type {
 import { drainNode } from "../../../src/cli/commands/cluster/node.ts";
 import { controlServices } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { awaitRollout } from "../../../src/cli/commands/deploy/rollout.ts";
-import {
-  waitUntilGone,
-  waitUntilStopped,
-} from "../../../src/cli/commands/deploy/wait-until-gone.ts";
 import { followRollout } from "../../../src/cli/rollout/follow.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { QuorumWatch } from "../../../src/client/rollout/quorum-watch.ts";
+import { waitUntilGone, waitUntilStopped } from "../../../src/client/rollout/wait-until-gone.ts";
 import { serviceSpec } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";

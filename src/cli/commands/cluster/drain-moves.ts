@@ -1,15 +1,12 @@
 // Follows the moves of pooled volumes that the leader begins for a draining node.
 
 import type { ProtectedVolumeView } from "../../../api/contract/storage/replication.ts";
-import { createProgressReporter } from "../../output/progress.ts";
+import { fetchProtectedVolumes } from "../../../client/restore/follow-operation.ts";
+import { formatStep } from "../../../client/restore/format-operation.ts";
+import { createProgressReporter } from "../../../client/rollout/step-reporters.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
-import { fetchProtectedVolumes } from "../storage/replication/find-protected.ts";
-import {
-  distinctGroups,
-  formatGroup,
-  formatStep,
-} from "../storage/replication/format-protection.ts";
+import { distinctGroups, formatGroup } from "../storage/replication/format-protection.ts";
 
 type Move = {
   view: ProtectedVolumeView;

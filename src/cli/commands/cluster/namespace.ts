@@ -1,6 +1,7 @@
 // Implements `skein ns`: lists and removes namespaces, and sets their quotas.
 
 import type { NamespaceView, RemovalResult, VolumeView } from "../../../api/contract/index.ts";
+import { waitUntilGone } from "../../../client/rollout/wait-until-gone.ts";
 import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";
 import { describeKeptStorage } from "../../output/format-kept-storage.ts";
@@ -11,7 +12,6 @@ import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import { confirmDropped, singleFlag } from "../../session/confirm-dropped.ts";
 import { type Session, show } from "../../session/session.ts";
-import { waitUntilGone } from "../deploy/wait-until-gone.ts";
 import { type QueueFlags, toQueueQuery } from "./queue.ts";
 
 /** `skein ns ls` */

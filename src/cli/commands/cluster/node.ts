@@ -2,6 +2,7 @@
 
 import type { NodeDetail } from "../../../api/contract/index.ts";
 import type { RouteInput } from "../../../api/contract/routes.ts";
+import { fetchProtectedVolumes } from "../../../client/restore/follow-operation.ts";
 import { pluralize } from "../../../lib/index.ts";
 import {
   formatBytes,
@@ -16,7 +17,6 @@ import { parseDurationFlag } from "../../session/duration.ts";
 import { asUserText } from "../../session/qualify-commands.ts";
 import { type Session, show } from "../../session/session.ts";
 import { fetchRecentEvents, formatRecentEvents } from "../observe/recent-events.ts";
-import { fetchProtectedVolumes } from "../storage/replication/find-protected.ts";
 import { DrainMoves } from "./drain-moves.ts";
 import { suggestDrainRemedy } from "./drain-remedy.ts";
 

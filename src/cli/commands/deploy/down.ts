@@ -2,6 +2,7 @@
 
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { findOrphans, isManifestService } from "../../../client/deploy/orphans.ts";
+import { waitUntilGone } from "../../../client/rollout/wait-until-gone.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type ParseManifestOptions, parseManifest } from "../../../compose/parse-manifest.ts";
 import { isHookOf, oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
@@ -25,7 +26,6 @@ import { confirmDestructive, describeAffectedService } from "../../session/confi
 import type { Session } from "../../session/session.ts";
 import { showRemoved } from "../cluster/namespace.ts";
 import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
-import { waitUntilGone } from "./wait-until-gone.ts";
 
 type DownOptions = QueueFlags &
   ManifestFlags &

@@ -3,6 +3,7 @@
 import type { ServiceView } from "../../../api/contract/index.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import { describeCluster } from "../../../client/deploy/check-cluster.ts";
+import { waitUntilGone } from "../../../client/rollout/wait-until-gone.ts";
 import { type ManifestObject, readObjects } from "../../../features/kubernetes/client/manifests.ts";
 import { type Located, ObjectClient } from "../../../features/kubernetes/client/object-client.ts";
 import { deletesClaims, retainClaims } from "../../../features/kubernetes/client/retain-claims.ts";
@@ -17,7 +18,6 @@ import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
-import { waitUntilGone } from "./wait-until-gone.ts";
 
 type Options = YesFlag & {
   readonly dryRun?: boolean;

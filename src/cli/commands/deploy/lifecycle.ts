@@ -1,6 +1,7 @@
 // Implements `skein scale`, `restart`, `stop`, `start`, `rm` and `node rm`.
 
 import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import { waitUntilGone, waitUntilStopped } from "../../../client/rollout/wait-until-gone.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { isHookOf, mountsOf } from "../../../model/spec/index.ts";
 import { staysDownAfterFailure } from "../../../model/spec/restart-rules.ts";
@@ -22,7 +23,6 @@ import { resolveService, type Session, show } from "../../session/session.ts";
 import { findSidecar, formatSidecarNote } from "../../session/sidecars.ts";
 import { showRemoved } from "../cluster/namespace.ts";
 import { forEachAllowingQueued, type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
-import { waitUntilGone, waitUntilStopped } from "./wait-until-gone.ts";
 
 /** `skein scale web=5 [api=2 …]` */
 export async function scale(

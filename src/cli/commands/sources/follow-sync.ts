@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
+import { awaitAccepted } from "../../../client/rollout/await-accepted.ts";
 import { QuorumWatch } from "../../../client/rollout/quorum-watch.ts";
 import { followRollout } from "../../rollout/follow.ts";
-import { awaitAccepted } from "../../session/await-accepted.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";

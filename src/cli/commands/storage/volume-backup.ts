@@ -1,6 +1,7 @@
 // Implements `skein volume restore` from a backup repository.
 
 import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
+import { withProgress } from "../../../client/restore/volume-progress.ts";
 import { describeUnloadedDump, needsDump } from "../../../features/backups/volume-snapshot.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
@@ -13,7 +14,7 @@ import type { NamedData } from "../../session/resolve-data.ts";
 import { type Session, show } from "../../session/session.ts";
 import { describeOtherData } from "./restore/format-plan.ts";
 import { restoreData } from "./restore/restore-data.ts";
-import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
+import { waitUntilRunning } from "./volume-transfer.ts";
 
 export type BackupSourceFlags = {
   /** An address, or `backup` for that of the volume's `x-backup`. */

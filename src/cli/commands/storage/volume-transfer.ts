@@ -6,13 +6,13 @@ import { resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
-import type { VolumeStep } from "../../../api/contract/index.ts";
+import { noteRestart, withProgress } from "../../../client/restore/volume-progress.ts";
+import { createProgressReporter } from "../../../client/rollout/step-reporters.ts";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { openPipe } from "../../../lib/io/pipe.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { createProgressReporter } from "../../output/progress.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
@@ -231,52 +231,6 @@ function decompress(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array
   const gunzip = createGunzip();
   pipeline(packed, gunzip).catch(() => undefined); // The reader receives the error.
   return gunzip;
-}
-
-/**
- * Prints progress for each step. If the stream breaks, notes that stopped services will restart.
- */
-export async function* withProgress<Step extends VolumeStep>(
-  session: Session,
-  steps: AsyncIterable<Step>,
-): AsyncGenerator<Step> {
-  const report = createProgressReporter(session);
-  let stopped = "";
-  let isDone = false;
-  try {
-    for await (const each of steps) {
-      const { step, volume, node, totalBytes, services = [] } = each;
-      isDone = step === "done";
-      if (step === "stopping" && services.length > 0) {
-        stopped = services.join(", ");
-        report(`stopping ${stopped} on ${node}`);
-      }
-      const total =
-        totalBytes === undefined
-          ? ""
-          : ` of about ${formatBytes(Math.max(totalBytes, each.bytes ?? 0))}`;
-      if (step === "copying" || step === "uploading")
-        report(
-          `${step} ${volume}`,
-          each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
-        );
-      if (step === "loading") report(`loading the dump of ${volume}`);
-      if (["checking", "staging", "dumping", "downloading", "replacing"].includes(step))
-        report(`${step} ${volume}`);
-      yield each;
-    }
-  } finally {
-    if (!isDone && stopped !== "") noteRestart(session, stopped);
-  }
-  if (!isDone)
-    throw new CliError(
-      "unreachable",
-      "The connection to the daemon was lost during the transfer. See: skein volume ls",
-    );
-}
-
-function noteRestart({ note }: Session, services: string): void {
-  note(`the cluster restarts ${services} automatically. See: skein ps\n`);
 }
 
 export async function waitUntilRunning(

@@ -2,6 +2,7 @@
 
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
 import type { ProtectedVolumeView } from "../../../api/contract/storage/replication.ts";
+import { fetchProtectedVolumes } from "../../../client/restore/follow-operation.ts";
 import {
   describeDeletion,
   formatVolumeUsers,
@@ -20,7 +21,6 @@ import { asUserText } from "../../session/qualify-commands.ts";
 import { qualifyDataName } from "../../session/resolve-data.ts";
 import { type Session, show } from "../../session/session.ts";
 import { isClusterVolume } from "../cluster/is-cluster-volume.ts";
-import { fetchProtectedVolumes } from "./replication/find-protected.ts";
 import {
   formatCopyTable,
   formatProtection,

@@ -8,11 +8,11 @@ import {
   maxSourceResources,
 } from "../../../../model/state/automation/source-inventory.ts";
 import type { NodeContext } from "../../../../node/context.ts";
+import { type ClientDeps, createLocalClient } from "../../../local-client/local-client.ts";
 import { RenderError } from "../../render/rendered.ts";
 import { SyncProgress } from "../sync-progress.ts";
 import type { ApplyRequest, SyncRequest, SyncResult } from "../sync-request.ts";
 import { pruneServices, syncServices } from "../sync-services.ts";
-import { type ClientDeps, createSourceClient } from "./source-client.ts";
 
 export type SyncDeps = ClientDeps &
   Pick<KubernetesDeps, keyof KubernetesDeps & keyof NodeContext> & {
@@ -86,7 +86,7 @@ async function applyCommit(
     );
   const caller = createCaller(deps, request, { signal });
   const progress = new SyncProgress(deps, request, { signal });
-  const client = createSourceClient(deps, caller);
+  const client = createLocalClient(deps, caller);
   const sync = { progress, client, caller, namespace: request.namespace, isDryRun, signal };
   if (isCompose) await syncServices(sync, rendered);
   if (!isCompose || progress.listPrunable().some(({ kind }) => kind !== composeKind)) {

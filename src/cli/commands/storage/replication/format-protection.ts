@@ -4,6 +4,7 @@ import type {
   ProtectedVolumeView,
   VolumeCopyView,
 } from "../../../../api/contract/storage/replication.ts";
+import { formatStep, formatTransfer } from "../../../../client/restore/format-operation.ts";
 import { formatLocalTime } from "../../../../lib/format-time.ts";
 import { pluralize } from "../../../../lib/index.ts";
 import { formatBytes, formatDuration } from "../../../../lib/units.ts";
@@ -30,29 +31,6 @@ export function distinctGroups(views: readonly ProtectedVolumeView[]): Protected
 export function formatState(view: ProtectedVolumeView): string {
   const details = view.cause ?? formatStep(view).join("");
   return [view.state.replace("_", " "), details, view.message].filter(Boolean).join(": ");
-}
-
-/** What the running operation does now, and its progress. */
-export function formatStep(view: ProtectedVolumeView): readonly [step: string, progress?: string] {
-  const { operation, primary, services } = view;
-  if (operation === undefined) return [""];
-  const { kind, phase, to = primary, transfer } = operation;
-  const steps: Readonly<Record<string, string>> = {
-    preparing: kind === "move" ? `copying to ${to} while the tasks run` : `preparing ${to}`,
-    stopping: `stopping ${services.join(", ") || "writes"} on ${primary}${kind === "unpool" ? ", and copying the files" : ""}`,
-    fencing: `waiting until ${primary} can no longer write`,
-    choosing: "choosing the newest snapshot",
-    promoting: `making the data writable on ${to}`,
-  };
-  return [steps[phase] ?? phase, transfer ? `: ${formatTransfer(transfer)}` : ""];
-}
-
-function formatTransfer({
-  sentBytes,
-  totalBytes,
-}: NonNullable<VolumeCopyView["transfer"]>): string {
-  const total = totalBytes ? ` of about ${formatBytes(Math.max(totalBytes, sentBytes))}` : "";
-  return `${formatBytes(sentBytes)}${total}`;
 }
 
 /** Says how a failover happens, and what it can lose. Empty for a volume without standbys. */

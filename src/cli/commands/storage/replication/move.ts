@@ -1,13 +1,16 @@
 // Implements `skein volume move` and `failover`, which change a volume's primary.
 
+import {
+  fetchProtectedVolumes,
+  followOperation,
+} from "../../../../client/restore/follow-operation.ts";
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
 import { qualifyDataName } from "../../../session/resolve-data.ts";
 import { type Session, show } from "../../../session/session.ts";
 import { confirmColocation } from "../confirm-colocation.ts";
 import { listKnownVolumes } from "../volume.ts";
 import { type CopyFlags, transferVolume, waitUntilRunning } from "../volume-transfer.ts";
-import { fetchProtectedVolumes, resolveVolume } from "./find-protected.ts";
-import { followOperation } from "./follow-operation.ts";
+import { resolveVolume } from "./find-protected.ts";
 import { formatGroup, formatPastTime } from "./format-protection.ts";
 
 /** `skein volume move VOLUME --to NODE` */

@@ -4,6 +4,8 @@ import type {
   ProtectedVolumeView,
   SnapshotView,
 } from "../../../../api/contract/storage/replication.ts";
+import { followOperation } from "../../../../client/restore/follow-operation.ts";
+import { withProgress } from "../../../../client/restore/volume-progress.ts";
 import { parseAtFlag } from "../../../output/parse-time.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm } from "../../../session/confirm.ts";
@@ -11,10 +13,9 @@ import { type Session, show } from "../../../session/session.ts";
 import { abortRestore, requestPlan, restoreData } from "../restore/restore-data.ts";
 import { restoreProject } from "../restore/restore-project.ts";
 import { type RestoreFlags, readBackupSource, restoreFromBackup } from "../volume-backup.ts";
-import { waitUntilRunning, withProgress } from "../volume-transfer.ts";
+import { waitUntilRunning } from "../volume-transfer.ts";
 import { chooseSnapshotById, chooseSnapshotByTime, describeSnapshot } from "./choose-snapshot.ts";
 import { resolveProtectedData } from "./find-protected.ts";
-import { followOperation } from "./follow-operation.ts";
 import { formatGroup } from "./format-protection.ts";
 import { fetchSnapshots } from "./snapshots.ts";
 

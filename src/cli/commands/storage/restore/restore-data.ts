@@ -4,6 +4,7 @@ import type { RouteInput } from "../../../../api/contract/routes.ts";
 import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
 import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
 import type { RestoreDatabase } from "../../../../client/backup/rebuild/restore-volumes.ts";
+import { RestoreRun } from "../../../../client/restore/restore-run.ts";
 import { assert } from "../../../../lib/index.ts";
 import type { Restore } from "../../../../model/state/backups/restore-record.ts";
 import { hasBegun, nameOfRestore } from "../../../../model/state/backups/restores.ts";
@@ -19,7 +20,6 @@ import {
   findUndoId,
   listRestarted,
 } from "./format-plan.ts";
-import { RestoreRun } from "./restore-run.ts";
 
 type Body = RouteInput<"beginRestore">["body"];
 type Request = {
