@@ -134,7 +134,7 @@ export function isFailing(view: SchedulerView, service: Service, task: Task): bo
   if (task.desired === "stopped" || status === undefined) return false;
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
   const restarts = ownRestarts(status);
-  if (isDown(service, status) && restarts >= forgiven) return true;
+  if (isDown(status) && restarts >= forgiven) return true;
   const isStable = view.hasBeenReadyFor(task, activeRolloutSpec(service).monitorMs);
   return restarts - forgiven >= 2 && !isStable;
 }
@@ -164,7 +164,7 @@ export function countRestarts(
   for (const task of draft.runningTasks(key)) {
     const status = draft.view.status(task);
     if (task.revision !== service.revision || status === undefined) continue;
-    const restarts = ownRestarts(status) + (isDown(service, status) ? 1 : 0);
+    const restarts = ownRestarts(status) + (isDown(status) ? 1 : 0);
     if (restarts > 0) counts[task.id] = restarts;
   }
   return counts;
@@ -179,8 +179,7 @@ export function isSkippedByRollout(view: SchedulerView, service: Service, task: 
   const status = view.status(task);
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
   // First, because reading the whole state makes every later pass plan the service again.
-  if (status === undefined || !isDown(service, status) || ownRestarts(status) >= forgiven)
-    return false;
+  if (status === undefined || !isDown(status) || ownRestarts(status) >= forgiven) return false;
   const { healthCheck } = service.spec.template;
   const staysUnhealthy =
     healthCheck?.keepUnhealthy === true ||
@@ -278,14 +277,9 @@ function hasOtherEligibleNode(
   );
 }
 
-/** An update waits for a slow start until its deadline, unless `start_period` sets the limit. */
-function isDown(
-  { spec: { template } }: Service,
-  { phase, health, isInStartGrace }: TaskStatus,
-): boolean {
-  const { startPeriodMs = 0 } = template.healthCheck ?? template.imageHealthTiming ?? {};
-  const isAwaited = isInStartGrace === true && startPeriodMs === 0;
-  return phase === "failed" || (health === "unhealthy" && !isAwaited);
+/** An update waits for a slow start until its deadline. */
+function isDown({ phase, health, isInStartGrace }: TaskStatus): boolean {
+  return phase === "failed" || (health === "unhealthy" && !isInStartGrace);
 }
 
 /** The time of a failure, clamped because the node's clock may be ahead or its report missing. */

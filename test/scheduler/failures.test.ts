@@ -260,12 +260,12 @@ t.test("a task that its node cannot start", async (t) => {
   );
 });
 
-t.test("a slow start fails an update at its deadline, or after its start_period", async (t) => {
+t.test("a slow start fails an update only at its deadline, also with a start_period", async (t) => {
   const slow = { status: { health: "unhealthy", isInStartGrace: true } } as const;
   t.equal(classify(slow).fails, false);
   t.equal(classify(unhealthy).fails, true);
   t.equal(
     classify(slow, { template: { imageHealthTiming: { startPeriodMs: 1_000 } } }).fails,
-    true,
+    false,
   );
 });

@@ -113,7 +113,7 @@ services:
   picky:
     image: skein-test/web:1
     environment: { NODE: "{{.Node.Hostname}}" }
-    healthcheck: { test: "[ $$NODE != m4 ]", interval: 1s, retries: 1, start_period: 1s }
+    healthcheck: { test: "[ $$NODE != m4 ]", interval: 1s, timeout: 2s, retries: 1 }
     deploy: { replicas: 4 }
 `,
     );

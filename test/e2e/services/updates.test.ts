@@ -144,8 +144,9 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
     "a revision that never becomes healthy is rolled back after its first batch",
     async (t) => {
       const before = watch.allContainers();
+      // The short timeout keeps the start deadline near its minimum of one minute.
       const bad = {
-        "x-healthcheck": { http: ":80/missing", interval: "1s", retries: 2, start_period: "1s" },
+        "x-healthcheck": { http: ":80/missing", interval: "1s", timeout: "1s", retries: 2 },
       };
       const seen = new Set<string>();
       const samples = await underLoad(async () => {
