@@ -2,18 +2,19 @@
 
 import type { ServiceKey } from "../lib/index.ts";
 import type { StopCause } from "../model/reasons/stop-cause.ts";
-import { reservationOf } from "../model/spec/index.ts";
 import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import { atRevision } from "../model/state/at-revision.ts";
 import {
   activeRolloutSpec,
   type ClusterState,
+  clusterVersionOf,
   getsTraffic,
   type Service,
   staticHostPorts,
   type Task,
   templateOf,
 } from "../model/state/index.ts";
+import { roomWaitMinVersion } from "../model/state/scheduling/room.ts";
 import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import { findUnmetDependency } from "./dependencies.ts";
 import { awaitsBudget } from "./drain.ts";
@@ -27,7 +28,7 @@ import {
   type PendingReplica,
   type PlacementRefusal,
 } from "./explain/pending.ts";
-import { isFailing, recentFailures, retryAtMs } from "./failures.ts";
+import { recentFailures, retryAtMs } from "./failures.ts";
 import { findLostOriginal, findNamesake, isFenced, mayRunUnobserved } from "./fencing.ts";
 import type { Placement } from "./placement/placement.ts";
 import { preempt } from "./placement/preemption.ts";
@@ -36,6 +37,7 @@ import type { PlanDraft } from "./plan-draft.ts";
 import { findAwaitedRestorePoint } from "./rollout/await-restore-point.ts";
 import { chooseRevisionForEmptySlot, isCanaryFull } from "./rollout/canary.ts";
 import { chooseFallback } from "./rollout/fallback.ts";
+import { mustStopForRoom } from "./rollout/own-room.ts";
 import { isFirstAttempt } from "./rollout/refused-pods.ts";
 import { mayStopFirst } from "./rollout/stop-first.ts";
 import { requiresStopFirst } from "./rollout/update-order.ts";
@@ -171,21 +173,19 @@ export function replaceSlotTask(
   // The planner of volume groups asks the same budget before it begins the move.
   const awaitsMove = placement.refusals.some(({ awaits }) => awaits === "move");
   if (awaitsMove && awaitsBudget(draft, slotState, first.task)) return false;
-  const mustStopFirst =
-    isBlockedByOwnPorts(draft, service, slotState, all, target) ||
-    isBlockedByFailingTask(draft, service, slotState, target, placement.refusals);
-  if (mustStopFirst) {
+  const request = buildRequest(draft, service, slotState, all, target, []);
+  const lacksRoom = mustStopForRoom(draft, service, slotState, { request, ...placement });
+  if (lacksRoom || isBlockedByOwnPorts(draft, service, slotState, all, target)) {
     if (!mayStopFirst(draft, service, slotState, all)) return false;
     if (awaitsTurn(draft, slotState, target.revision)) return false;
+    const isKnown = clusterVersionOf(draft.view.state) >= roomWaitMinVersion;
+    const why = lacksRoom && isKnown ? ({ lacksRoom } as const) : {};
     for (const { task } of slotState.leaving)
-      draft.stop(task, { code: "stopped_for_update", revision: service.revision });
+      draft.stop(task, { code: "stopped_for_update", revision: service.revision, ...why });
     return true;
   }
   // An update can wait for capacity, but a task that lost its node may preempt.
-  if (first.cause !== "revision") {
-    const request = buildRequest(draft, service, slotState, all, target, []);
-    if (preempt(draft, request, placement.refusals)) return true;
-  }
+  if (first.cause !== "revision" && preempt(draft, request, placement.refusals)) return true;
   draft.explain(explainUnreplaced(draft, slotState, placement.refusals));
   return false;
 }
@@ -367,35 +367,6 @@ function isBlockedByOwnPorts(
   if (staticHostPorts(target.template).length === 0) return false;
   const tasks = slotState.leaving.map(({ task }) => task);
   return placeSlot(draft, service, slotState, all, target, tasks).kind === "placed";
-}
-
-/**
- * Whether the successor lacks only the capacity that its failing predecessor holds. Stopping that
- * first loses nothing, and the fix may fit nowhere else.
- */
-function isBlockedByFailingTask(
-  { view, usages }: PlanDraft,
-  service: Service,
-  { leaving }: SlotState,
-  target: TargetRevision,
-  refusals: readonly PlacementRefusal[],
-): boolean {
-  const [first, ...others] = leaving;
-  if (first?.cause !== "revision" || others.length > 0) return false;
-  const { task } = first;
-  const node = view.node(task.nodeId);
-  const refusal = refusals.find(({ nodeId }) => nodeId === task.nodeId);
-  const isShort = refusal?.code === "insufficient_cpu" || refusal?.code === "insufficient_memory";
-  const before = templateOf(view.stateFor(task.service), task);
-  if (!isShort || node?.report === undefined || before === undefined) return false;
-  // A task that is currently up is still serving clients.
-  if (!isFailing(view, service, task) || view.isReady(task)) return false;
-  const used = usages.of(task.nodeId);
-  const { capacity } = node.report;
-  const [needs, freed] = [reservationOf(target.template), reservationOf(before)];
-  return (["cpuMillis", "memoryBytes"] as const).every(
-    (what) => (needs[what] ?? 0) <= capacity[what] - used[what] + (freed[what] ?? 0),
-  );
 }
 
 type Origin = Pick<Task, "reason" | "replaces" | "isFirstAttempt">;

@@ -69,7 +69,7 @@ function missingImages(view: SchedulerView, task: Task) {
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));
   // A full list may be incomplete.
   if (known.size >= maxImagePrefetches) return [];
-  return imagesToPrefetch(view.state, task, view.status(task))
+  return imagesToPrefetch(view.state, task, view.status(task), report.capacity)
     .map((image) => known.get(image) ?? { image, isThere: false, failures: 0, message: "" })
     .filter(({ isThere }) => !isThere);
 }

@@ -39,6 +39,7 @@ import {
   SchedulerView,
   type SchedulerViewInput,
 } from "./scheduler-view.ts";
+import { wasStoppedForRoom } from "./stop-reasons.ts";
 import { memberFactsOf } from "./store-turns.ts";
 
 export type PlanInput = Pick<SchedulerViewInput, "assumesAcks"> & {
@@ -114,14 +115,18 @@ export function maxChangesInStep(visitsPerChange: number): number {
 
 /**
  * Higher priorities come first, so that no task is placed only to be preempted. Removed services
- * come last.
+ * come last. Within a priority, a service that has made room for its update takes it before a
+ * pending task of another service can.
  */
 export function planningOrder(state: ClusterState): (a: ServiceKey, b: ServiceKey) => number {
   const rank = (key: ServiceKey) => {
     const service = state.services.get(key);
     return service === undefined ? Number.MIN_SAFE_INTEGER : priorityOf(service, state);
   };
-  return (a, b) => rank(b) - rank(a) || compareText(a, b);
+  const known = new Map<ServiceKey, number>();
+  const madeRoom = (key: ServiceKey) =>
+    known.getOrInsertComputed(key, () => Number(tasksOf(state, key).some(wasStoppedForRoom)));
+  return (a, b) => rank(b) - rank(a) || madeRoom(b) - madeRoom(a) || compareText(a, b);
 }
 
 /** Plans one service, or the remaining tasks of a removed one. */

@@ -31,6 +31,11 @@ export function wasStoppedFirst(task: Task): boolean {
   return code === "stopped_for_update" || code === "stopped_for_dependency";
 }
 
+/** Whether this task was stopped first because its successor needs its room. */
+export function wasStoppedForRoom({ stopRecord }: Task): boolean {
+  return stopRecord?.cause.code === "stopped_for_update" && stopRecord.cause.lacksRoom === true;
+}
+
 /** Whether the scheduler stopped this task for one of higher priority. */
 export function wasPreempted(task: Task): boolean {
   return stopCodeOf(task) === "preempted";

@@ -211,7 +211,11 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
     async (t) => {
       const steps = (a: TaskSketch, amount: number) =>
         planSteps(
-          { revision: 2, template: { reservations: { [what]: 100 } } },
+          {
+            revision: 2,
+            template: { reservations: { [what]: 100 } },
+            update: { waitsForRoom: true },
+          },
           { a: { ...a, on: "n2" } },
           { n1: draining, n2: sized(amount, amount) },
         );

@@ -99,7 +99,8 @@ t.test("a node without capacity for the next revision does not block the others"
   const reservations = { cpuMillis: 600 };
   cluster.put({ mode: { kind: "global" }, template: template({ reservations }) });
   cluster.run(5_000);
-  cluster.put({ mode: { kind: "global" }, template: template({ image: "web:2", reservations }) });
+  const larger = template({ image: "web:2", reservations: { cpuMillis: 1_200 } });
+  cluster.put({ mode: { kind: "global" }, template: larger });
   cluster.run(60_000);
   const revisions = cluster.running().map(({ nodeId, revision }) => `${nodeId} ${revision}`);
   t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);

@@ -2,6 +2,7 @@
 
 import type { DeployContext } from "../../api/client/deploy-context.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
+import { withoutRoomWait } from "../../model/spec/room-wait.ts";
 import { checkTargetCluster } from "./check-cluster.ts";
 import { resolvePwdMounts, syncManifestFiles } from "./file-sync/deploy-steps.ts";
 import type { FileSyncOptions } from "./file-sync/options.ts";
@@ -40,7 +41,7 @@ export async function prepareDeploy(
   options: PrepareOptions,
 ) {
   await checkTargetCluster(context, source.context);
-  const relative = await resolvePwdMounts(context, source, options);
+  const relative = await resolvePwdMounts(context, await adaptToDaemon(context, source), options);
   const { prepareTakeover, takeOver } = await import("./takeover/deploy-steps.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);
   return {
@@ -52,6 +53,14 @@ export async function prepareDeploy(
         (<Result>(apply: () => Promise<Result>) =>
           takeOver(context, { namespace: source.namespace, steps }, apply)),
   };
+}
+
+/** A daemon of 0.6 refuses a spec with `waitsForRoom`, which an unchanged file can compile to. */
+export async function adaptToDaemon({ client, signal }: DeployContext, manifest: Manifest) {
+  const services = manifest.services.map(withoutRoomWait);
+  if (services.every((spec, index) => spec === manifest.services[index])) return manifest;
+  const { version } = await client.call("status", { signal, skipValidation: true });
+  return version.startsWith("0.6.") ? { ...manifest, services } : manifest;
 }
 
 /**

@@ -83,7 +83,7 @@ export const updateKeys: SectionSchema = {
   order: supported(
     choice(updateOrders),
     "stop-first",
-    "Default `start-first`: the new task is healthy before the old one stops. A service with a writable named volume or host directory, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with an anonymous volume always stops first, unless the update is blue-green.",
+    "Default `start-first`: the new task is healthy before the old one stops. A service with a writable named volume or host directory, a generic resource, `network_mode: host` or a fixed port in mode `host` defaults to `stop-first`, because two tasks cannot hold these at once. A task with an anonymous volume always stops first, unless the update is blue-green. Without this key, so does one that holds the only room for its successor.",
   ),
   monitor: supported(
     duration(),

@@ -294,12 +294,11 @@ function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService)
   const { key, service } = subject;
   for (const { task, status, isReachable } of subject.taskObservations) {
     if (task.revision === service.revision || !isReachable || !templateOf(state, task)) continue;
-    const prefetched = imagesToPrefetch(state, task, status);
-    const missing = observations.reports
-      .get(task.nodeId)
-      ?.images?.find(({ image, isThere, failures }) => {
-        return !isThere && failures > 0 && prefetched.includes(image);
-      });
+    const report = observations.reports.get(task.nodeId);
+    const prefetched = imagesToPrefetch(state, task, status, report?.capacity);
+    const missing = report?.images?.find(({ image, isThere, failures }) => {
+      return !isThere && failures > 0 && prefetched.includes(image);
+    });
     if (missing === undefined) continue;
     const node = nodeName(state, task.nodeId);
     const { message = "", details = {} } = missing;

@@ -15,7 +15,11 @@ export const stopCauseSchema = z.discriminatedUnion("code", [
   z.object({ code: z.literal("withdrawn") }),
 
   // An update. With `stopped_for_…`, the successor waits until the task has exited.
-  z.object({ code: z.literal("stopped_for_update"), revision: z.number() }),
+  z.object({
+    code: z.literal("stopped_for_update"),
+    revision: z.number(),
+    lacksRoom: z.literal(true).optional(),
+  }),
   z.object({ code: z.literal("stopped_for_dependency") }),
   z.object({ code: z.literal("updated"), revision: z.number(), successorNode }),
   z.object({ code: z.literal("dependency_updated"), successorNode }),
@@ -77,7 +81,9 @@ export function formatStopCause(cause: StopCause, failure?: TaskFailure): string
     case "withdrawn":
       return quoteFailure("Withdrawn, because its revision could not start", failure);
     case "stopped_for_update":
-      return `Stopped first, to be updated to revision ${cause.revision}.`;
+      return cause.lacksRoom
+        ? `Stopped first, because no node has room for revision ${cause.revision} beside it.`
+        : `Stopped first, to be updated to revision ${cause.revision}.`;
     case "stopped_for_dependency":
       return "Stopped, to start anew after a service that it depends on was updated.";
     case "updated":

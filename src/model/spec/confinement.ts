@@ -205,7 +205,7 @@ const ingressRules: FieldRules<IngressRule> = {
 };
 
 const rolloutRules = {
-  ...allow("parallelism", "delayMs", "order"),
+  ...allow("parallelism", "delayMs", "order", "waitsForRoom"),
   ...allow("monitorMs", "failureAction", "maxFailureRatio"),
 };
 

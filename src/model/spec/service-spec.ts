@@ -371,6 +371,8 @@ const rolloutSpec = z.strictObject({
   parallelism: natural,
   delayMs: natural,
   order: z.enum(["start-first", "stop-first"]),
+  /** The file asks for start-first. By default, a task stops first if its successor needs its room. */
+  waitsForRoom: optionalTrue,
   /** How long a new task is monitored for failures. */
   monitorMs: natural,
   failureAction: z.enum(["pause", "continue", "rollback"]),

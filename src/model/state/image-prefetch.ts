@@ -11,10 +11,12 @@ import {
   templateOf,
 } from "./cluster-state.ts";
 import { staticHostPorts } from "./held-resources.ts";
+import type { NodeReport } from "./observations.ts";
 import { usersOfGroup } from "./replication/desired-groups.ts";
 import { groupsOf } from "./replication/groups.ts";
 import { areRevisionsEquivalent } from "./revision-equivalence.ts";
 import { desiredReplicas } from "./scaling.ts";
+import { hasRoomFor, mayStopForRoom } from "./scheduling/room.ts";
 import type { Task, TaskStatus } from "./task.ts";
 import { tasksOf, tasksOnNode } from "./task-indexes.ts";
 import { writesSyncedFiles } from "./volumes/synced-volumes.ts";
@@ -28,6 +30,8 @@ export function imagesToPrefetch(
   task: Task,
   /** The status reported by the task's node. */
   status: TaskStatus | undefined,
+  /** That of its node. Without it, the task is assumed to hold the room that its successor needs. */
+  capacity?: NodeReport["capacity"],
 ): readonly string[] {
   const service = state.services.get(task.service);
   const before = templateOf(state, task);
@@ -46,7 +50,11 @@ export function imagesToPrefetch(
     staticHostPorts(template).length > 0 ||
     claimSpecsOf(template).length > 0 ||
     allowsUnavailablePods(state, service);
-  return stopsFirst ? [...requiredImages(template).difference(requiredImages(before))] : [];
+  if (!stopsFirst) {
+    if (!mayStopForRoom(state, service)) return [];
+    if (capacity && hasRoomFor(state, template, { nodeId: task.nodeId, capacity })) return [];
+  }
+  return [...requiredImages(template).difference(requiredImages(before))];
 }
 
 function allowsUnavailablePods({ nodes }: ClusterState, service: Service): boolean {

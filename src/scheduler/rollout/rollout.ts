@@ -11,6 +11,7 @@ import {
   type Task,
   templateOf,
 } from "../../model/state/index.ts";
+import { mayStopForRoom } from "../../model/state/scheduling/room.ts";
 import { isInService } from "../../model/state/scheduling/shutdown.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
 import {
@@ -99,11 +100,13 @@ export function reconcileSlots(
   let emptied = 0;
   const stopped = surviving.flatMap(({ leaving }) => leaving);
   const isStopping = requiresStopFirst(draft, service, stopped);
+  const yieldsRoom = isUpdating && mayStopForRoom(draft.view.state, service);
+  const isUnproven = (task: Task) =>
+    hasRestarted(draft, service, task) || (yieldsRoom && task.replaces === undefined);
   for (const slotState of surviving) {
     if (draft.isFull) return;
     // Otherwise the old task stayed until the new one had passed monitoring.
-    const isMonitored =
-      isStopping || slotState.staying.some((task) => hasRestarted(draft, service, task));
+    const isMonitored = isStopping || slotState.staying.some(isUnproven);
     if (advanceSlot(draft, service, slotState, { all: surviving, monitor })) busy += 1;
     else if (wasEmptiedByUpdate(draft, service, slotState)) emptied += 1;
     else if (isUpdating && isMonitored && !isMonitoringDone(draft, service, slotState, monitor))

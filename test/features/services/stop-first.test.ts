@@ -73,3 +73,15 @@ t.test(
     t.strictSame(api.cluster.running(serviceKey("shop", "files")), running);
   },
 );
+
+t.test("a deploy names a service whose new task fits only in the old one's place", async (t) => {
+  await using api = await KubeHarness.start();
+  const resources = { reservations: { memory: "5G" } };
+  const services = { web: { deploy: { mode: "global", resources } } };
+  deploy(api, compile(1, services));
+  t.match(await preview(api, compile(2, services)), {
+    stopsFirst: /web \(no room for an additional task\)$/,
+  });
+  const written = { mode: "global", resources, update_config: { order: "start-first" } };
+  t.notOk((await preview(api, compile(2, { web: { deploy: written } }))).stopsFirst);
+});

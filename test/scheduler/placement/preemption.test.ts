@@ -151,7 +151,7 @@ t.test("a host port is taken over from a lower priority only", async (t) => {
   t.equal(cluster.serving(other).length, 1);
 });
 
-const rolling = serviceSpec().update;
+const rolling = { ...serviceSpec().update, waitsForRoom: true } as const;
 const blueGreen = { ...rolling, strategy: { kind: "blue-green", keepMs: 0 } } as const;
 for (const [kind, update] of Object.entries({ rolling, "blue-green": blueGreen })) {
   t.test(`a ${kind} update waits for capacity and never preempts`, async (t) => {

@@ -113,8 +113,9 @@ t.test("a good update", async (t) => {
     });
     const reservations = { cpuMillis: 600 };
     const mode = { kind: "replicated", replicas: 2 } as const;
+    const update = { ...serviceSpec().update, waitsForRoom: true } as const;
     const put = (image: string) =>
-      cluster.put({ mode, template: template({ image, reservations }) });
+      cluster.put({ mode, update, template: template({ image, reservations }) });
     put("web:1");
     cluster.run(4_000);
     t.equal(cluster.running().length, 2, "both nodes are full, and nothing serves");

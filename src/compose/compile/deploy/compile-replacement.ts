@@ -7,7 +7,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 import { compileUpdate } from "./compile-deploy.ts";
 import { compileFailover } from "./compile-failover.ts";
-import { compileRollback, compileStrategy } from "./compile-rollout.ts";
+import { compileRollback, compileRoomWait, compileStrategy } from "./compile-rollout.ts";
 
 /**
  * Compiles how a service's tasks are replaced: on update, on rollback, and after a node failure.
@@ -31,15 +31,17 @@ export function compileReplacement(
   const failover = compileFailover(section, { kind, template, diagnostics });
   const declared = section.child("x-update")?.tree("strategy");
   const strategyName = declared?.kind === "scalar" ? declared.text : undefined;
-  const rolling = compileUpdate(deploy, {
-    stopsFirst: defaultsToStopFirst(template, failover, strategyName),
-  });
+  const stopsFirst = defaultsToStopFirst(template, failover, strategyName);
+  const rolling = {
+    ...compileUpdate(deploy, { stopsFirst }),
+    ...compileRoomWait(deploy?.child("update_config"), template),
+  };
   if (failover?.isFenced === true && rolling.order === "start-first") {
     const message = "a fenced service cannot run two tasks in one slot, even during an update";
     diagnostics.problem(deploy?.position ?? position, message, "write `order: stop-first`");
   }
   const strategy = compileStrategy(section, { update: rolling, kind, diagnostics });
-  const rollback = compileRollback(deploy, rolling);
+  const rollback = compileRollback(deploy, rolling, template);
   if (template.networkMode === "host" && [rolling.order, rollback?.order].includes("start-first")) {
     const message =
       "with `network_mode: host`, a new task cannot bind the ports that the old one still holds";

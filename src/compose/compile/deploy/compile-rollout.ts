@@ -1,7 +1,13 @@
 // Compiles `deploy.rollback_config` and the rollout strategy in `x-update`.
 
+import { reservesRoom } from "../../../model/spec/room-wait.ts";
 import { defaultRollback } from "../../../model/spec/service-queries.ts";
-import type { RolloutSpec, ServiceSpec, StrategySpec } from "../../../model/spec/service-spec.ts";
+import type {
+  RolloutSpec,
+  ServiceSpec,
+  StrategySpec,
+  TaskTemplate,
+} from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 import { updateOrders } from "../../schema/deploy-keys.ts";
@@ -11,10 +17,12 @@ import { rollbackFailureActions, updateStrategies } from "../../schema/rollout-k
 export function compileRollback(
   deploy: Section | undefined,
   update: RolloutSpec,
+  template: TaskTemplate,
 ): RolloutSpec | undefined {
   const section = deploy?.child("rollback_config");
   if (section === undefined) return undefined;
   const defaults = defaultRollback(update);
+  const { waitsForRoom } = section.has("order") ? compileRoomWait(section, template) : defaults;
   const declared: RolloutSpec = {
     parallelism: section.integer("parallelism") ?? defaults.parallelism,
     delayMs: section.durationMs("delay") ?? defaults.delayMs,
@@ -23,8 +31,19 @@ export function compileRollback(
     failureAction:
       section.choice("failure_action", rollbackFailureActions) ?? defaults.failureAction,
     maxFailureRatio: section.number("max_failure_ratio") ?? defaults.maxFailureRatio,
+    ...(waitsForRoom && { waitsForRoom }),
   };
   return JSON.stringify(declared) === JSON.stringify(defaults) ? undefined : declared;
+}
+
+/** Records a written `order: start-first` of `update_config` or `rollback_config`. */
+export function compileRoomWait(
+  section: Section | undefined,
+  template: TaskTemplate,
+): Pick<RolloutSpec, "waitsForRoom"> {
+  const order = section?.tree("order");
+  const isWritten = order?.kind === "scalar" && order.text === "start-first";
+  return isWritten && reservesRoom(template) ? { waitsForRoom: true } : {};
 }
 
 type CanaryShare = Extract<StrategySpec, { readonly kind: "canary" }>["share"];

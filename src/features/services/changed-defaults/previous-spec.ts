@@ -1,6 +1,7 @@
 // Recognizes a service of 0.5 after the changed defaults of 0.6 have reached it.
 
 import { compareSpecs, type ServiceSpec } from "../../../model/spec/index.ts";
+import { withoutRoomWait } from "../../../model/spec/room-wait.ts";
 import { isInternal } from "./ports.ts";
 import { withoutPasswordRedirects } from "./routes.ts";
 import { withoutSettingsOf06 } from "./settings-of-06.ts";
@@ -12,9 +13,10 @@ export function differsOnlyByNewDefaults(previous: ServiceSpec, current: Service
 }
 
 function withOldDefaults(spec: ServiceSpec): ServiceSpec {
+  const known = withoutRoomWait(spec);
   return {
-    ...withoutPasswordRedirects(withoutSettingsOf06(spec)),
+    ...withoutPasswordRedirects(withoutSettingsOf06(known)),
     ...(isInternal(spec) && { ports: [] }),
-    ...(onlyReadsVolumes(spec) && { update: { ...spec.update, order: "stop-first" } }),
+    ...(onlyReadsVolumes(spec) && { update: { ...known.update, order: "stop-first" } }),
   };
 }

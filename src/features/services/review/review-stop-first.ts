@@ -1,11 +1,13 @@
 // Says which running services a deploy stops before their successors start.
 
-import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import { type NodeId, type ServiceKey, serviceKey } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { explainDefaultStopFirst } from "../../../model/spec/default-update-order.ts";
 import { isJobMode, isSwitchedOff } from "../../../model/spec/index.ts";
 import {
   areRevisionsEquivalent,
+  findUnmetConstraint,
+  memberStatus,
   type Service,
   serviceKeyOf,
   statusOf,
@@ -13,6 +15,8 @@ import {
   tasksOf,
   writesSyncedFiles,
 } from "../../../model/state/index.ts";
+import { hasRoomFor, mayStopForRoom } from "../../../model/state/scheduling/room.ts";
+import { isInService } from "../../../model/state/scheduling/shutdown.ts";
 import type { Finding } from "./finding.ts";
 import { isVisible, listClientSpecs, type ProposedChange } from "./proposed-change.ts";
 
@@ -67,15 +71,37 @@ function explainStopFirst(
 }
 
 function explainUpdateOrder(
-  { before, observations }: ProposedChange,
-  { spec: { update, template, failover } }: Service,
+  change: ProposedChange,
+  service: Service,
   outdated: readonly Task[],
 ): string | undefined {
+  const { before, observations } = change;
+  const { update, template, failover } = service.spec;
   if (update.strategy?.kind === "blue-green") return undefined;
   if (update.order === "stop-first")
     return explainDefaultStopFirst(template, failover) ?? "has `order: stop-first`";
   if (outdated.some((task) => statusOf(observations, task)?.holdsVolumes))
     return "has anonymous volumes";
   if (outdated.some((task) => writesSyncedFiles(before, task))) return "can write to synced files";
-  return undefined;
+  return lacksRoom(change, service, outdated) ? "no room for an additional task" : undefined;
+}
+
+/** An estimate from CPU and memory. The scheduler decides, and records it in the task's stop reason. */
+function lacksRoom(
+  { after, observations }: ProposedChange,
+  service: Service,
+  outdated: readonly Task[],
+): boolean {
+  if (!mayStopForRoom(after, service)) return false;
+  const { spec } = service;
+  const roomy = new Set<NodeId>();
+  for (const node of after.nodes.values()) {
+    const report = observations.reports.get(node.id);
+    if (report === undefined || memberStatus(observations, node.id) !== "alive") continue;
+    const isOpen = isInService(node) && (!node.isCordoned || spec.mode.kind === "global");
+    if (!isOpen || findUnmetConstraint(spec, { node, report }) !== undefined) continue;
+    if (hasRoomFor(after, spec.template, report)) roomy.add(node.id);
+  }
+  if (spec.mode.kind === "global") return outdated.some(({ nodeId }) => !roomy.has(nodeId));
+  return roomy.size === 0;
 }

@@ -17,7 +17,7 @@ export function renderUpdate(spec: ServiceSpec): Keys {
   return omitEmpty({
     parallelism: omitDefault(update.parallelism, 1),
     delay: omitDefault(update.delayMs, 0, durationLiteral),
-    order: omitDefault(update.order, order),
+    order: update.waitsForRoom ? update.order : omitDefault(update.order, order),
     monitor: omitDefault(update.monitorMs, 5_000, durationLiteral),
     failure_action: rollsBackDatabase
       ? update.failureAction
@@ -30,10 +30,11 @@ export function renderUpdate(spec: ServiceSpec): Keys {
 export function renderRollback({ update, rollback }: ServiceSpec): Keys {
   if (rollback === undefined) return {};
   const defaults = defaultRollback(update);
+  const asksForStartFirst = rollback.waitsForRoom && !defaults.waitsForRoom;
   return omitEmpty({
     parallelism: omitDefault(rollback.parallelism, defaults.parallelism),
     delay: omitDefault(rollback.delayMs, defaults.delayMs, durationLiteral),
-    order: omitDefault(rollback.order, defaults.order),
+    order: asksForStartFirst ? rollback.order : omitDefault(rollback.order, defaults.order),
     monitor: omitDefault(rollback.monitorMs, defaults.monitorMs, durationLiteral),
     failure_action: omitDefault(rollback.failureAction, defaults.failureAction),
     max_failure_ratio: omitDefault(rollback.maxFailureRatio, defaults.maxFailureRatio),
