@@ -163,7 +163,8 @@ function buildHookJob(
   const containers = containersOf(service.template);
   const container = containers.find(({ name }) => name === "" || name === step.member);
   assert(container !== undefined, "a hook belongs to a container of its service");
-  const job = buildOneOffSpec(service, { name: step.name, container });
+  const keepsSlot = step.key === "pre_start";
+  const job = buildOneOffSpec(service, { name: step.name, container, keepsSlot });
   // The job must not run again merely because a dependency is updated.
   const inherited = (service.dependsOn ?? []).map((each) => ({ ...each, restart: false }));
   const dependsOn = [...inherited, ...earlier];

@@ -19,7 +19,7 @@ export const serviceHookKeys: SectionSchema = {
   pre_start: supported(
     { kind: "items", section: "pre_start", shape: "{command: …}" },
     "[{command: ./migrate.sh}]",
-    "Steps that [run once, in order](../how-to/run-jobs.md#migrate-before-each-update), before a deploy starts new containers of the service. Each is a job with the service's variables, mounts, secrets and networks.",
+    "Steps that [run once, in order](../how-to/run-jobs.md#migrate-before-each-update), before a deploy starts new containers of the service. Each is a job with the service's variables, mounts, secrets and networks. If the replicas have separate copies of a volume, it [runs for each](../how-to/run-jobs.md#storage-on-several-nodes).",
   ),
   "x-pre_deploy": supported(
     section("x-pre_deploy"),

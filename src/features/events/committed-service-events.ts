@@ -260,6 +260,7 @@ const triggers: Readonly<Record<JobRun["trigger"], string>> = {
   deploy: "on deploy",
   schedule: "on schedule",
   manual: "manually",
+  node: "for the storage of another node",
 };
 
 const endTexts: Readonly<Record<JobRun["state"], string>> = {

@@ -7,6 +7,7 @@ import {
   runsPerNode,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
+import { preparesCopies } from "../../model/spec/one-off.ts";
 import {
   type ClusterState,
   findLocation,
@@ -107,6 +108,8 @@ function overlaps(a: Use, b: Use): boolean {
 function splitByReplicas(facts: Facts, { spec, label, mount }: Use): string | undefined {
   if (mount === undefined || !hasReplicas(spec) || eligibleNodes(facts, spec).size < 2)
     return undefined;
+  // Its service gets the warning.
+  if (preparesCopies(spec)) return undefined;
   const nextSlot = replicaStorage(facts.state, spec, spec.template, 2);
   const isPinned = replicaStorage(facts.state, spec, spec.template, 1).some(
     ({ name, kind, binding, isShared }) => {
@@ -155,9 +158,11 @@ function unpreparedCopyNotices(facts: Facts, spec: ServiceSpec): string[] {
   const notices: string[] = [];
   for (const mount of namedStorageWithoutClaims(spec, spec.template, 1)) {
     const isPerSlot = !secondSlot.some(({ name }) => name === mount.name);
-    const jobs = toReplicaMount(spec, mount, facts.findSpec).preparedBy.filter(
-      (job) => !runsPerNode(job.mode) && !(isPerSlot && slotCount(job) >= slotCount(spec)),
-    );
+    const preparesAll = (job: ServiceSpec) =>
+      runsPerNode(job.mode) ||
+      ((isPerSlot || preparesCopies(job)) && slotCount(job) >= slotCount(spec));
+    const { preparedBy } = toReplicaMount(spec, mount, facts.findSpec);
+    const jobs = preparedBy.filter((job) => !preparesAll(job));
     if (jobs.length === 0) continue;
     const isPerNode = mount.name.includes("{{") && eligibleNodes(facts, spec).size > 1;
     const isSplit = uses.some(

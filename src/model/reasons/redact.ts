@@ -73,6 +73,7 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "preempting":
     case "awaiting_stop":
     case "locating_storage":
+    case "preparing_storage":
     case "awaiting_claim":
     case "awaiting_resume":
     case "config_unavailable":

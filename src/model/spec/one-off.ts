@@ -20,19 +20,27 @@ export function oneOffOrigin({ labels }: ServiceSpec): string | undefined {
   return labels[originLabel];
 }
 
+type OneOffOptions = {
+  readonly name: string;
+  readonly container: TaskContainer;
+  /** `{{.Task.Slot}}` in a source means the slot of the job's task, and not the first replica. */
+  readonly keepsSlot?: boolean;
+};
+
 /**
  * Builds a job that runs one container of a service once, with the same mounts and network access.
  * It gets none of the service's traffic: no ports, ingress rules or aliases.
  */
 export function buildOneOffSpec(
   service: ServiceSpec,
-  { name, container }: { readonly name: string; readonly container: TaskContainer },
+  { name, container, keepsSlot }: OneOffOptions,
 ): ServiceSpec {
   const { namespace, labels, update, placement, network, volumes, requiredPaths } = service;
   const { attachments, links, externals, allow } = network ?? {};
-  // `{{.Service.Name}}` and `{{.Task.Slot}}` in a source mean the service's first replica.
+  const slot = keepsSlot ? "{{.Task.Slot}}" : 1;
+  // `{{.Service.Name}}` in a source means the service.
   const resolveSource = (text: string) =>
-    expandOrKeep(text, () => buildTemplateContext(service, { slot: 1 }));
+    expandOrKeep(text, () => buildTemplateContext(service, { slot }));
   const mounts = collectMounts(service.template, container).map((mount) =>
     mount.source === undefined ? mount : { ...mount, source: resolveSource(mount.source) },
   );
@@ -114,6 +122,12 @@ export function isHookOf(job: ServiceSpec, service: ServiceSpec): boolean {
     job.namespace === service.namespace &&
     oneOffOrigin(job) === service.name
   );
+}
+
+/** Whether a job is a hook with one task for each copy of its service's storage. */
+export function preparesCopies({ hook, mode }: ServiceSpec): boolean {
+  if (hook === undefined) return false;
+  return mode.kind === "global-job" || (mode.kind === "replicated-job" && mode.completions > 1);
 }
 
 /** The container of a service from which one of its hooks was derived. */

@@ -29,7 +29,8 @@ export type RunCounts = { readonly succeeded: number; readonly failed: number };
 export type JobRun = {
   /** Increments per service. */
   readonly number: number;
-  readonly trigger: "deploy" | "schedule" | "manual";
+  /** `node`: a `pre_start` step prepares the storage that its earlier runs have left out. */
+  readonly trigger: "deploy" | "schedule" | "manual" | "node";
   /** The scheduled wall-clock time. */
   readonly dueAtMs?: number;
   /** The revision of the run's tasks, even if the service has a newer one by now. */

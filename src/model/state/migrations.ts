@@ -3,7 +3,7 @@
 
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { groupIndex } from "../../lib/map-index.ts";
-import { isHookOf, oneOffOrigin } from "../spec/one-off.ts";
+import { isHookOf, oneOffOrigin, preparesCopies } from "../spec/one-off.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
 import { awaitedJobsOf, isJobMode, runsOncePerRevision } from "../spec/service-queries.ts";
 import type { ServiceSpec } from "../spec/service-spec.ts";
@@ -35,6 +35,7 @@ export function isWithheld({ revisions }: Service): boolean {
 export function runsAtMostOnce(spec: ServiceSpec, source: StateSource): boolean {
   const { batch, mode, schedule } = spec;
   if (batch !== undefined) return batch.backoffLimit === 0;
+  if (preparesCopies(spec)) return true;
   if (mode.kind !== "replicated-job" || mode.retries > 0 || schedule !== undefined) return false;
   return dependentsByJob(source.state.services).has(serviceKeyOf(spec));
 }
@@ -115,7 +116,7 @@ export function listWaitingServices(
 }
 
 /** Whether a service has an older template than the last one that was deployed. */
-function isRolledBack(service: Service): boolean {
+export function isRolledBack(service: Service): boolean {
   const last = service.revisions?.findLast(({ cause }) => cause === "submitted");
   return last !== undefined && findDeployedRevision(service, service.revision) < last.revision;
 }

@@ -38,7 +38,12 @@ export type PlacementRefusal = {
   /** For `volume_elsewhere`: the volume whose data is on another node. */
   readonly volume?: string;
   /** For `volume_elsewhere`: the refusal is temporary, and waits for this event. */
-  readonly wait?: "locating_storage" | "awaiting_stop" | "awaiting_claim" | "awaiting_resume";
+  readonly wait?:
+    | "locating_storage"
+    | "preparing_storage"
+    | "awaiting_stop"
+    | "awaiting_claim"
+    | "awaiting_resume";
   /** The wall-clock time at which the wait ends by itself. */
   readonly untilMs?: number;
   /** For `volume_elsewhere`: the operator must choose or provide the data that the task starts on. */

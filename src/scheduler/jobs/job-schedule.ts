@@ -47,7 +47,8 @@ export function awaitsDependency(
   service: Service,
   run: JobRun,
 ): boolean {
-  if (run.trigger !== "deploy" || run.revision !== service.revision) return false;
+  const isAutomatic = run.trigger === "deploy" || run.trigger === "node";
+  if (!isAutomatic || run.revision !== service.revision) return false;
   // An interrupted run has to end, whatever its dependencies do.
   if (run.attempts !== undefined) return false;
   const isEarlier = (each: JobRun) => each.revision === run.revision && each.number < run.number;
@@ -133,6 +134,11 @@ function isLeftOut(
   const hasQueued = ({ startedAtMs, endedAtMs = Infinity }: JobRun) =>
     queuesRun && startedAtMs <= dueMs && endedAtMs >= dueMs;
   return skipsMissed === true && now - dueMs > missedAfterMs && !runs.some(hasQueued);
+}
+
+/** Starts a run of a step for the copies of the storage that its earlier runs have left out. */
+export function startRunForCopies(draft: PlanDraft, key: ServiceKey, job: Service): void {
+  startRun(draft, key, { ...nextRun(job.runs ?? [], job), trigger: "node" });
 }
 
 function nextRun(runs: readonly JobRun[], { revision }: Service): Omit<JobRun, "trigger"> {

@@ -4,6 +4,7 @@ import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { durationLiteral } from "../../lib/units.ts";
 import { uncodedFailure } from "../../model/reasons/failure.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
+import { preparesCopies } from "../../model/spec/one-off.ts";
 import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
 import { atRevision } from "../../model/state/at-revision.ts";
 import {
@@ -20,12 +21,19 @@ import { recordRunFailure, resultFailureOf } from "../../model/state/stored-reas
 import { explainBackoff, explainUnplaceable, explainWaitingForStop } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
+import type { PlacementRequest } from "../placement/placement-request.ts";
 import { preempt } from "../placement/preemption.ts";
+import {
+  isAt,
+  listCopiesInTurn,
+  listLeftOutCopies,
+  listPreparations,
+} from "../placement/prepared-copies.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
 import { mustLeaveNode } from "../slots.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
 import { deleteExpiredRuns, findExceededLimit, findMissedDeadline, type RunEnd } from "./batch.ts";
-import { awaitsDependency, startDueRuns } from "./job-schedule.ts";
+import { awaitsDependency, startDueRuns, startRunForCopies } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
 
@@ -72,10 +80,52 @@ export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mod
     else if (runsAtMostOnce(service.spec, draft.view)) advanceMigration(draft, input);
     else advanceRun(draft, input);
   }
+  if (preparesCopies(service.spec)) prepareLeftOutCopies(draft, { key, service, mode }, runs);
   dropOldRuns(draft, key, runs, batch ? Infinity : keptRuns);
   const ttlMs = removedAtEnd ? keptAfterEndMs : batch?.ttlMs;
   if (batch && schedule) deleteExpiredRuns(draft, key, batch, runs);
   else if (ttlMs !== undefined) removeEnded(draft, key, runs, ttlMs);
+}
+
+/** Runs a step again when a copy of the storage that it has left out can take a task. */
+function prepareLeftOutCopies(
+  draft: PlanDraft,
+  job: Omit<RunInput, "run">,
+  runs: readonly JobRun[],
+): void {
+  const run = runs.at(-1);
+  if (run?.state !== "succeeded" || run.revision !== job.service.revision || run.isOutdated) return;
+  const input = { ...job, run };
+  const leftOut = listLeftOutCopies(draft.view, job.service, listSlots(draft, input));
+  if (leftOut.some((copy) => canStart(draft, input, copy)))
+    startRunForCopies(draft, job.key, job.service);
+}
+
+/**
+ * The copies that a run has begun, and then the next one. The step may also migrate a database, so
+ * only one task runs at a time. A copy that cannot take a task now is left to a later run.
+ */
+function selectCopies(draft: PlanDraft, input: RunInput): readonly JobSlot[] {
+  const { key, service, mode, run } = input;
+  const tasks = draft.runningTasks(key).filter((task) => task.run === run.number);
+  const isGlobal = mode.kind === "global-job";
+  const begun = tasks.map(({ slot, nodeId }) => ({ slot, only: isGlobal ? nodeId : undefined }));
+  if (tasks.some(({ result }) => result?.outcome !== "succeeded")) return begun;
+
+  const all = listSlots(draft, input).filter((copy) => !tasks.some((task) => isAt(task, copy)));
+  const select = run.trigger === "node" ? listLeftOutCopies : listCopiesInTurn;
+  const due = select(draft.view, service, all);
+  const next = due.find((copy) => canStart(draft, input, copy));
+  if (next !== undefined) return [...begun, next];
+  // A deploy needs the step to succeed at least once, so it waits, and says for what.
+  return begun.length > 0 || run.trigger === "node" ? begun : due.slice(0, 1);
+}
+
+function canStart(draft: PlanDraft, input: RunInput, where: JobSlot): boolean {
+  const { service, run } = input;
+  const template = service.templates.get(run.revision) ?? service.spec.template;
+  const request = buildAttemptRequest(draft, input, template, { where, failures: [] });
+  return placeTask(draft.view, draft.usages, request).kind === "placed";
 }
 
 /** Watches merge changes, so a job that is removed at once would never be seen to end. */
@@ -222,7 +272,7 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
     draft.runningTasks(key).filter((task) => task.run === run.number),
     (task) => (mode.kind === "global-job" ? task.nodeId : task.slot),
   );
-  const slots = listSlots(draft, input);
+  const slots = preparesCopies(service.spec) ? selectCopies(draft, input) : listSlots(draft, input);
   const open: OpenSlot[] = [];
   const succeeded = new Set(run.attempts?.succeededSlots);
   let busy = 0;
@@ -240,7 +290,7 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
       return;
     } else open.push({ jobSlot, failures, lost });
   }
-  if (open.length === 0 && busy === 0 && slots.length > 0) {
+  if (open.length === 0 && busy === 0 && (slots.length > 0 || run.trigger === "node")) {
     endRun(draft, input, "succeeded");
     return;
   }
@@ -302,10 +352,11 @@ function listSlots(draft: PlanDraft, { key, service, mode, run }: RunInput): rea
 
 function startAttempt(
   draft: PlanDraft,
-  { key, service, run }: RunInput,
+  input: RunInput,
   template: TaskTemplate,
   { jobSlot: where, failures, lost }: OpenSlot,
 ): boolean {
+  const { key, run } = input;
   const { now } = draft.view;
   const replica = { service: key, ...where };
   const last = failures.at(-1);
@@ -317,14 +368,7 @@ function startAttempt(
       return false;
     }
   }
-  const request = {
-    service,
-    template,
-    ...where,
-    siblings: countByNode(draft.activeTasks(key)),
-    failures: failuresByNode([...failures, ...failedStarts(draft, key, run)]),
-    leaving: new Set<never>(),
-  };
+  const request = buildAttemptRequest(draft, input, template, { where, failures });
   const placement = placeTask(draft.view, draft.usages, request);
   if (placement.kind === "unplaceable") {
     if (preempt(draft, request, placement.refusals)) return true;
@@ -349,6 +393,26 @@ function startAttempt(
     template,
   );
   return true;
+}
+
+function buildAttemptRequest(
+  draft: PlanDraft,
+  { key, service, run }: RunInput,
+  template: TaskTemplate,
+  { where, failures }: { readonly where: JobSlot; readonly failures: readonly Task[] },
+): PlacementRequest {
+  // The replicas follow the copies that a step has created, so those have to spread as they do.
+  const siblings = preparesCopies(service.spec)
+    ? listPreparations(draft.view, service).filter((task) => !isAt(task, where))
+    : draft.activeTasks(key);
+  return {
+    service,
+    template,
+    ...where,
+    siblings: countByNode(siblings),
+    failures: failuresByNode([...failures, ...failedStarts(draft, key, run)]),
+    leaving: new Set(),
+  };
 }
 
 /** Failed starts that were rescheduled. They do not count as attempts. */
@@ -422,8 +486,11 @@ function dropOldRuns(
   const withTasks = runs.filter(({ state }) => state !== "active" && state !== "skipped");
   const kept = new Set(withTasks.slice(-limit).map(({ number }) => number));
   const active = new Set(runs.flatMap(({ state, number }) => (state === "active" ? number : [])));
+  const job = draft.view.service(key);
+  const preparations = new Set(job && listPreparations(draft.view, job).map(({ id }) => id));
   for (const task of draft.runningTasks(key)) {
     if (draft.isFull) return;
+    if (preparations.has(task.id)) continue;
     if (task.run === undefined || active.has(task.run)) continue;
     if (deleted.has(task.run)) draft.stop(task, { code: "run_deleted" });
     else if (isActive(task)) draft.stop(task, { code: "run_over", run: task.run });

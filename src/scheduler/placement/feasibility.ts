@@ -1,4 +1,10 @@
-import { reservationOf, runsPerNode } from "../../model/spec/index.ts";
+import { serviceKey } from "../../lib/index.ts";
+import {
+  oneOffOrigin,
+  reservationOf,
+  runsPerNode,
+  type ServiceSpec,
+} from "../../model/spec/index.ts";
 import { findUnmetConstraint, staticHostPorts, type Task } from "../../model/state/index.ts";
 import { needsPodFilter } from "../../model/state/policies/task-policy.ts";
 import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
@@ -9,6 +15,7 @@ import { type FilterInput, filters, type TaskRequirements } from "./filters.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { topologyRefusals } from "./pod-topology.ts";
+import { awaitPreparation } from "./prepared-copies.ts";
 import { locateClaims, locateMounts, storageConstraints } from "./storage-constraints.ts";
 
 /**
@@ -93,6 +100,7 @@ export function taskRequirements(
 ): TaskRequirements {
   const { spec } = request.service;
   const { toleratesCordon = false, priorityClass } = request.template.sandbox?.scheduling ?? {};
+  const devices = deviceRequirements(request.template);
   return {
     ignoresCordon: toleratesCordon || runsPerNode(spec.mode),
     missingClass: findPriority(view.state, spec) ? undefined : priorityClass,
@@ -100,7 +108,16 @@ export function taskRequirements(
     topology: topologyRefusals(view, usages, request),
     volumes: storageConstraints(view, usages, request),
     ports: staticHostPorts(request.template),
-    devices: deviceRequirements(request.template),
+    devices,
     reservation: reservationOf(request.template),
+    unprepared: awaitPreparation(view, request),
+    // A generic resource is exclusive, so a hook cannot share it.
+    ...(spec.hook && devices.resources.length === 0 && { isReleased: selectOriginTasks(spec) }),
   };
+}
+
+/** A hook inherits the reservations of its service, and so may use the room that it holds. */
+function selectOriginTasks(hook: ServiceSpec): (task: Task) => boolean {
+  const origin = serviceKey(hook.namespace, oneOffOrigin(hook) ?? "");
+  return ({ service }) => service === origin;
 }

@@ -32,6 +32,8 @@ export type TaskRequirements = {
   /** The priority class that the pod names, if it does not exist. */
   readonly missingClass: string | undefined;
   readonly topology: ReturnType<typeof topologyRefusals>;
+  /** Set while a `pre_start` step has not run on the replica's storage. */
+  readonly unprepared: Objection | undefined;
   /** Selects the tasks whose resources count as free. */
   readonly isReleased?: (task: Task) => boolean;
 };
@@ -121,6 +123,12 @@ export const filters: readonly Filter[] = [
   { code: "insufficient_cpu", check: checkCpu },
   { code: "insufficient_memory", check: checkMemory },
   { code: "host_port_in_use", appliesTo: ({ ports }) => ports.length > 0, check: checkHostPorts },
+  // Last, because the step runs only where the task could run.
+  {
+    code: "volume_elsewhere",
+    appliesTo: ({ unprepared }) => unprepared !== undefined,
+    check: ({ needs }) => needs.unprepared,
+  },
 ];
 
 /** The refusal codes, in the order in which the scheduler first checks for each. */

@@ -20,6 +20,7 @@ import { assert, Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
+import { withTaskPerCopy } from "../../../src/model/state/volumes/step-copies.ts";
 import { serviceView } from "../../cli/views.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -62,10 +63,8 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
       { project, home },
       { mounts: [], volumes: [] },
     );
-    return {
-      files,
-      specs: parsed.manifest.services.map((spec) => withSyncMounts(spec, syncMounts)),
-    };
+    const synced = parsed.manifest.services.map((spec) => withSyncMounts(spec, syncMounts));
+    return { files, specs: [...withTaskPerCopy(world.state, synced)] };
   };
   const put = (specs: readonly ServiceSpec[]) => {
     world.submit({ kind: "put_services", specs, nowMs: world.now });
@@ -172,16 +171,20 @@ const step = { pre_start: [{ command: "chown 1000 /data" }] };
 
 t.test("a step that can prepare only one of several copies gets a warning", async (t) => {
   const { notices } = setUp(t);
+  const once = { "x-pre_deploy": { command: "chown 1000 /data" } };
   const unprepared =
-    /^a-pre-start-1 prepares only one copy of .*, but the replicas of shop\/a have several.*init container/;
+    /^a-pre-deploy prepares only one copy of .*, but the replicas of shop\/a have several.*init container/;
   const cases: readonly (readonly [object, ...RegExp[]])[] = [
     [using("data", { ...step, ...three })],
     [using("/srv/x", { ...step, ...three })],
     [using("nfs", { ...step, ...onePerNode })],
     [using("slot", step)],
-    [using("slot", { ...step, ...three, ...on("a") }), unprepared],
-    [using("data", { ...step, ...onePerNode }), /is split/, unprepared],
-    [using("data", { ...step, deploy: { mode: "global" } }), /is split/, unprepared],
+    [using("slot", { ...step, ...three, ...on("a") })],
+    [using("data", { ...step, ...onePerNode }), /is split/],
+    [using("data", { ...step, deploy: { mode: "global" } }), /is split/],
+    [using("slot", { ...once, ...three, ...on("a") }), unprepared],
+    [using("data", { ...once, ...onePerNode }), /is split/, unprepared],
+    [using("data", { ...once, deploy: { mode: "global" } }), /is split/, unprepared],
   ];
   for (const [a, ...expected] of cases) matchWhole(t, notices({ a }), expected);
 });

@@ -17,7 +17,7 @@ const time = z.string();
 
 export const runViewSchema = z.object({
   number: z.number(),
-  trigger: z.enum(["deploy", "schedule", "manual"]),
+  trigger: z.enum(["deploy", "schedule", "manual", "node"]),
   state: z.enum(["active", "succeeded", "failed", "skipped", "replaced"]),
   revision: z.number(),
   /** The scheduled time of this run. */

@@ -6,7 +6,7 @@ import type { TemplateContext } from "./expand-template.ts";
 
 /** Identifies a task. Fields that are not known yet stay placeholders, to be expanded later. */
 type TaskIdentity = {
-  readonly slot: number;
+  readonly slot: number | "{{.Task.Slot}}";
   readonly taskId?: string | undefined;
   readonly node?: { readonly id: string; readonly name: string } | undefined;
   readonly platform?: { readonly os: string; readonly arch: string } | undefined;

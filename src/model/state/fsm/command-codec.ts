@@ -108,7 +108,7 @@ const runChangeSchema = z.discriminatedUnion("kind", [
     kind: z.literal("start"),
     run: z.object({
       number: z.number().int().positive(),
-      trigger: z.enum(["deploy", "schedule", "manual"]),
+      trigger: z.enum(["deploy", "schedule", "manual", "node"]),
       dueAtMs: z.number().optional(),
       revision: z.number().int().positive(),
       startedAtMs: z.number(),

@@ -57,12 +57,15 @@ export function hasWriter(state: ClusterState, { mount, preparedBy }: ReplicaMou
 }
 
 /** Whether the spec itself rules out that all replicas run on one node. */
-function mustSpanNodes(spec: ServiceSpec): boolean {
-  const { mode, template, placement } = spec;
+export function mustSpanNodes(spec: ServiceSpec): boolean {
+  const { mode, placement } = spec;
   if (runsPerNode(mode)) return true;
   if (slotCount(spec) === 1) return false;
-  const holdsHostPorts = template.networkMode === "host" || staticHostPorts(template).length > 0;
-  return holdsHostPorts || slotCount(spec) > (placement.maxReplicasPerNode ?? Infinity);
+  return holdsHostPorts(spec) || slotCount(spec) > (placement.maxReplicasPerNode ?? Infinity);
+}
+
+export function holdsHostPorts({ template }: ServiceSpec): boolean {
+  return template.networkMode === "host" || staticHostPorts(template).length > 0;
 }
 
 /** The locations of the storage in any slot. Those of a host path may belong to other services. */
