@@ -16,7 +16,7 @@ import { checkDiscoveryTables } from "./discovery-tables.ts";
 import { taskOf } from "./engine.ts";
 import { countCompletedSlots } from "./finished-work.ts";
 import type { SimHost } from "./host.ts";
-import { behaviourOf, isFaultFree } from "./services.ts";
+import { behaviourOf, isFaultFree, yieldsRoom } from "./services.ts";
 
 /**
  * Checks convergence after faults end: all nodes have the same state, every task that fits is
@@ -203,8 +203,9 @@ function checkService(view: CapacityView, key: ServiceKey, service: Service): st
     // empty.
     const { order, parallelism } = service.spec.update;
     const mayStop = parallelism === 0 || count - present.length < parallelism;
-    const isDue = isDrained || (isOutdated && (order !== "stop-first" || mayStop));
-    const reusesCapacity = order === "stop-first" && !isDrained;
+    const stopsFirst = order === "stop-first" || yieldsRoom(view.state, service);
+    const isDue = isDrained || (isOutdated && (!stopsFirst || mayStop));
+    const reusesCapacity = stopsFirst && !isDrained;
     // An update waits for capacity, while a drained task may preempt.
     const hasCapacity = isDrained
       ? view.fitsWithPreemption(service, only)

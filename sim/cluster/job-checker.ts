@@ -2,6 +2,7 @@
 
 import { isFarAhead, type ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode, lastDueMs, parseCron } from "../../src/model/spec/index.ts";
+import type { ScheduleSpec } from "../../src/model/spec/service-spec.ts";
 import type { ClusterState, JobRun, Service, Task } from "../../src/model/state/index.ts";
 import { convergedMs, type SimCluster } from "./cluster.ts";
 
@@ -14,6 +15,16 @@ type JobHistory = {
   readonly dueMs: Set<number>;
   readonly runs: Map<number, JobRun>;
 };
+
+/** A due time of any of the schedule's times within a period. */
+function findDueMs(schedule: ScheduleSpec, period: Parameters<typeof lastDueMs>[2]) {
+  for (const { cron, timezone } of [schedule, ...(schedule.more ?? [])]) {
+    const parsed = parseCron(cron);
+    const due = parsed.kind === "invalid" ? undefined : lastDueMs(parsed.cron, timezone, period);
+    if (due !== undefined) return due.dueMs;
+  }
+  return undefined;
+}
 
 export class JobChecker {
   runs = 0;
@@ -29,26 +40,30 @@ export class JobChecker {
     for (const [key, service] of state.services) this.#checkRuns(before, state, key, service);
   }
 
-  /** After faults end, finds a due time that was never handled. */
+  /** After faults end, finds a due time or a deadline that was never handled. */
   missedDueTime(): string | undefined {
     const nowMs = this.#cluster.leader?.process.clock.now() ?? 0;
-    for (const [key, { spec, dueAfterMs }] of this.#cluster.committed.services) {
-      const { schedule } = spec;
+    for (const [key, { spec, dueAfterMs, runs = [] }] of this.#cluster.committed.services) {
+      const { schedule, runDeadlineMs = Infinity } = spec;
+      const active = runs.find(({ state }) => state === "active");
+      if (active && active.startedAtMs + runDeadlineMs < nowMs - cronLateMs)
+        return `run ${active.number} of ${key} has outlived its deadline`;
       if (schedule === undefined || schedule.isSuspended || dueAfterMs === undefined) continue;
-      const parsed = parseCron(schedule.cron);
-      if (parsed.kind === "invalid") continue;
-      const times = { afterMs: dueAfterMs, untilMs: nowMs - cronLateMs };
-      const due = lastDueMs(parsed.cron, schedule.timezone, times);
-      if (due !== undefined) return `${key} was due at ${due.dueMs} and was not run`;
+      // A queued time stays open until the active run ends.
+      if (active && schedule.more?.some(({ queuesRun }) => queuesRun)) continue;
+      const dueMs = findDueMs(schedule, { afterMs: dueAfterMs, untilMs: nowMs - cronLateMs });
+      if (dueMs !== undefined) return `${key} was due at ${dueMs} and was not run`;
     }
     return undefined;
   }
 
   /** Checks that new tasks repeat no completed work and exceed no limit. */
-  onCreated(state: ClusterState, { spec }: Service, created: readonly Task[]): void {
+  onCreated(state: ClusterState, { spec, runs }: Service, created: readonly Task[]): void {
     const { mode } = spec;
     if (!isJobMode(mode)) return;
     for (const task of created) {
+      const run = runs?.find(({ number }) => number === task.run);
+      if (run?.state === "failed") this.#fail(`${task.id} was created for a run that has failed`);
       const others = [...state.tasks.values()]
         .filter(
           (each) => each.service === task.service && each.run === task.run && each.id !== task.id,
@@ -97,6 +112,8 @@ export class JobChecker {
         this.#fail(`run ${run.number} of ${key} was ${known.state} and is ${run.state}`);
       }
       const hasSucceeded = run.state === "succeeded" && known?.state !== "succeeded";
+      if (run.cause === "deadline" && known?.state === "active")
+        this.#checkDeadline(key, service, run);
       if (hasSucceeded) this.#checkSuccess([before, state], key, service, run);
     }
     const active = service.runs.filter((run) => run.state === "active");
@@ -124,12 +141,16 @@ export class JobChecker {
       this.#fail(`${key} was run for ${dueAtMs} after a later due time`);
     }
     seen.dueMs.add(dueAtMs);
-    const parsed = parseCron(spec.schedule?.cron ?? "");
-    if (parsed.kind === "invalid") return;
-    const times = { afterMs: dueAtMs - 1, untilMs: dueAtMs };
-    if (lastDueMs(parsed.cron, "UTC", times) === undefined) {
+    if (spec.schedule === undefined) return;
+    if (findDueMs(spec.schedule, { afterMs: dueAtMs - 1, untilMs: dueAtMs }) === undefined) {
       this.#fail(`${key} was run for ${dueAtMs}, when nothing was due`);
     }
+  }
+
+  #checkDeadline(key: ServiceKey, { spec }: Service, run: JobRun): void {
+    const { number, startedAtMs, endedAtMs = 0 } = run;
+    if (endedAtMs < startedAtMs + (spec.runDeadlineMs ?? 0))
+      this.#fail(`run ${number} of ${key} was ended before its deadline`);
   }
 
   #checkSuccess(

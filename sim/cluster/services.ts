@@ -3,6 +3,13 @@
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import { minFenceAfterMs } from "../../src/model/spec/fencing-lease.ts";
 import type { PortSpec, ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
+import {
+  activeRolloutSpec,
+  type ClusterState,
+  clusterVersionOf,
+  maxClusterVersion,
+  type Service,
+} from "../../src/model/state/index.ts";
 
 /** How a simulated container behaves. It is encoded in the container's environment. */
 export type Behaviour = {
@@ -37,6 +44,14 @@ export function versionOf({ environment }: TaskTemplate): string {
 export function isFaultFree(template: TaskTemplate): boolean {
   const { endsAfterMs, warmMs, failRate } = behaviourOf(template);
   return failRate === 0 && endsAfterMs === 0 && warmMs < 60_000;
+}
+
+/** Whether a service starts first only by default, and so must not wait for its own room. */
+export function yieldsRoom(state: ClusterState, service: Service): boolean {
+  const { order, waitsForRoom } = activeRolloutSpec(service);
+  const isCompose = service.spec.template.sandbox === undefined;
+  const isUpgraded = clusterVersionOf(state) === maxClusterVersion;
+  return isCompose && isUpgraded && order === "start-first" && !waitsForRoom;
 }
 
 type Features = {

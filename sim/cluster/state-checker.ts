@@ -8,6 +8,8 @@ import {
   type Service,
   serviceKeyOf,
   type Task,
+  taskResources,
+  tasksOnNode,
 } from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/scheduler-view.ts";
 import { wasPreempted } from "../../src/scheduler/stop-reasons.ts";
@@ -15,7 +17,7 @@ import { convergedMs, type SimCluster } from "./cluster.ts";
 import { findForgottenCompletion } from "./finished-work.ts";
 import { JobChecker } from "./job-checker.ts";
 import { isMovedWithoutUpdate, requiredMonitorMs } from "./monitor-period.ts";
-import { isFaultFree } from "./services.ts";
+import { isFaultFree, yieldsRoom } from "./services.ts";
 import type { ServingTracker } from "./serving-tracker.ts";
 import { UpdateChecker } from "./update-checker.ts";
 
@@ -184,10 +186,13 @@ export class StateChecker {
     const peers = running.filter((each) => slotOf(each) === slotOf(task));
     if (peers.length === 0) {
       // A slot whose task the same entry stops for an update is not missing.
-      const updated = update?.order === "stop-first" ? stoppedOutdated(before, state, service) : [];
+      const mayStopFirst = update?.order === "stop-first" || yieldsRoom(state, service);
+      const updated = mayStopFirst ? stoppedOutdated(before, state, service) : [];
       const slotCount = new Set([...running, ...updated].map(slotOf)).size;
       if (mode.kind === "replicated" && slotCount >= mode.replicas) return;
-      if (update?.order === "stop-first" && !isUpToDate(service, task.revision)) return;
+      const mustStopFirst =
+        update?.order === "stop-first" || (mayStopFirst && this.#isFull(state, service, task));
+      if (mustStopFirst && !isUpToDate(service, task.revision)) return;
       this.#fail(`${name} was stopped without a replacement: ${stopReason}`);
       return;
     }
@@ -198,6 +203,16 @@ export class StateChecker {
     );
     if (!isServed) this.#fail(`${name} was stopped before another one served: ${stopReason}`);
     this.#checkMonitor(service, task, peers);
+  }
+
+  /** Whether a task's node has no room for its successor. Stopping tasks may still hold theirs. */
+  #isFull(state: ClusterState, { spec }: Service, { nodeId }: Task): boolean {
+    const host = this.#cluster.hosts.find(({ id }) => id === nodeId);
+    const used = tasksOnNode(state, nodeId)
+      .filter(({ result }) => result === undefined)
+      .reduce((sum, task) => sum + (taskResources(state, task).cpuMillis ?? 0), 0);
+    const needed = spec.template.reservations.cpuMillis ?? 0;
+    return used + needed > (host?.engine.memory.info.cpuMillis ?? 0);
   }
 
   /** Predecessors must stay while the first batch is monitored. */

@@ -7,7 +7,7 @@ import { wasStoppedFirst } from "../../src/scheduler/stop-reasons.ts";
 import { convergedMs, type SimCluster } from "./cluster.ts";
 import { taskOf } from "./engine.ts";
 import { requiredMonitorMs } from "./monitor-period.ts";
-import { isFaultFree } from "./services.ts";
+import { isFaultFree, yieldsRoom } from "./services.ts";
 import { pollMs, type ServingTracker } from "./serving-tracker.ts";
 
 /** A task must have served this long before the leader can be expected to know. */
@@ -72,9 +72,10 @@ export class UpdateChecker {
   }
 
   /** The image must be pulled before the stop, since nothing serves during a pull. */
-  #checkImage({ spec: { template, update } }: Service, { id, nodeId }: Task): void {
+  #checkImage(service: Service, { id, nodeId }: Task): void {
+    const { template, update } = service.spec;
     // In other updates only a failing task is stopped first, to free capacity for its successor.
-    if (update.order !== "stop-first") return;
+    if (update.order !== "stop-first" && !yieldsRoom(this.#cluster.committed, service)) return;
     const host = this.#cluster.hosts.find((each) => each.id === nodeId);
     if (host === undefined || host.engine.images.has(template.image)) return;
     // The container may have crashed since the last poll, and then the stop loses nothing.
@@ -103,7 +104,8 @@ export class UpdateChecker {
   #check(state: ClusterState, key: ServiceKey): void {
     const service = state.services.get(key);
     const { update, mode } = service?.spec ?? {};
-    if (service === undefined || update?.order !== "stop-first" || update.parallelism === 0) return;
+    if (service === undefined || !update?.parallelism) return;
+    if (update.order !== "stop-first" && !yieldsRoom(state, service)) return;
     const empty = [...this.#emptied].filter(([, emptied]) => emptied.service === key);
     const slotKeys = new Set(empty.map(([slotKey]) => slotKey));
     const running = [...state.tasks.values()].filter(

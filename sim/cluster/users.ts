@@ -6,6 +6,7 @@ import { listReruns } from "../../src/model/state/reruns.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
 import type { SimHost } from "./host.ts";
+import { LaterSettings } from "./later-settings.ts";
 import type { RevokedClient } from "./revoked-client.ts";
 import { isFaultFree, SpecGenerator } from "./services.ts";
 import type { ClusterSwarmConfig, UserAction } from "./swarm.ts";
@@ -19,11 +20,13 @@ export class Users {
   readonly #revokedClient: RevokedClient;
   readonly #random: Random;
   readonly #specs: SpecGenerator;
+  readonly #later: LaterSettings;
   #isOver = false;
 
   constructor(options: {
     readonly cluster: SimCluster;
     readonly swarm: ClusterSwarmConfig;
+    readonly seed: number;
     readonly random: Random;
     readonly revokedClient: RevokedClient;
     readonly onDecided: (change: QueuedChange, decision: Decision) => void;
@@ -34,11 +37,13 @@ export class Users {
     this.#revokedClient = options.revokedClient;
     this.#random = options.random;
     this.#specs = new SpecGenerator(options.random, { ...options.swarm, allowsOneShots: true });
+    this.#later = new LaterSettings(options.seed);
   }
 
   /** Draws the initial services. */
   initialSpecs(): readonly ServiceSpec[] {
-    return Array.from({ length: this.#swarm.services }, () => this.#specs.create());
+    const specs = Array.from({ length: this.#swarm.services }, () => this.#specs.create());
+    return specs.map((spec) => this.#later.addTo(spec, this.#cluster.committed));
   }
 
   begin(): void {
@@ -89,6 +94,14 @@ export class Users {
     const host = this.#pick(this.#cluster.awake);
     const command = this.#drawCommand(action);
     this.#submit(action, host, command && this.#withPlatforms(this.#withComposeBehavior(command)));
+    const nowMs = host?.process.clock.now() ?? 0;
+    this.#submit("cancel", host, this.#later.drawCancellation(this.#cluster.committed, nowMs));
+  }
+
+  #withLaterSettings(command: Command): Command {
+    if (command.kind !== "put_services") return command;
+    const specs = command.specs.map((spec) => this.#later.addTo(spec, this.#cluster.committed));
+    return { ...command, specs };
   }
 
   /** Limits a new image to the hosts' platform. Like the daemon, it leaves a deployed one alone. */
@@ -110,11 +123,16 @@ export class Users {
     return { ...command, specs };
   }
 
-  #submit(action: UserAction, host: SimHost | undefined, command: Command | undefined): void {
+  #submit(
+    action: UserAction | "cancel",
+    host: SimHost | undefined,
+    command: Command | undefined,
+  ): void {
     if (host === undefined || command === undefined) return;
     this.actionCount += 1;
     this.#cluster.context.trace(() => `user: ${action} at ${host.id}: ${describeCommand(command)}`);
-    this.#cluster.submit(host, command, { author: this.#revokedClient.authorAt(host) });
+    const author = this.#revokedClient.authorAt(host);
+    this.#cluster.submit(host, this.#withLaterSettings(command), { author });
     if (command.kind === "remove_services")
       for (const key of command.services) this.#maybeRecreate(key);
   }

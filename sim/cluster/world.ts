@@ -84,6 +84,7 @@ export async function runClusterSimulation({
   const history = new ClusterHistory(cluster, seed);
   const revokedClient = new RevokedClient(cluster, seed);
   const users = new Users({
+    seed,
     cluster,
     swarm,
     random,
