@@ -204,8 +204,8 @@ function keepForPreStart(inherited: TaskTemplate, step: HookStep): TaskTemplate 
     ...template
   } = inherited;
   const hasServiceImage = step.image === undefined;
-  // These decide which hosts it reaches, where its output goes, and who owns its files.
-  const { dnsServers, dnsOptions, dnsSearch, extraHosts, logging, userNamespace } = engine;
+  // These decide which hosts it reaches, where its output goes, and who may use its files.
+  const { dnsServers, dnsOptions, dnsSearch, extraHosts, logging, userNamespace, umask } = engine;
   const kept: EngineOptions = omitEmpty({
     dnsServers,
     dnsOptions,
@@ -213,6 +213,7 @@ function keepForPreStart(inherited: TaskTemplate, step: HookStep): TaskTemplate 
     extraHosts,
     logging,
     userNamespace,
+    umask,
   });
   return {
     ...template,

@@ -15,6 +15,7 @@ export function renderEngine(engine: EngineOptions | undefined): Readonly<Record
     extra_hosts: engine.extraHosts?.map(({ host, address }) => `${host}:${address}`),
     group_add: engine.groups,
     ulimits: engine.ulimits,
+    umask: engine.umask === undefined ? undefined : `0${engine.umask.toString(8).padStart(3, "0")}`,
     sysctls: engine.sysctls,
     devices: engine.devices?.map(
       ({ source, target, permissions }) => `${source}:${target}:${permissions}`,

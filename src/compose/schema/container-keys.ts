@@ -145,6 +145,11 @@ export const containerKeys: SectionSchema = {
     "{nproc: 65535, nofile: {soft: 1024, hard: 2048}}",
     "Resource limits of the container's processes.",
   ),
+  umask: supported(
+    text,
+    '"0027"',
+    "The permissions that new files do not get. It is octal if it starts with `0`. It also applies to `healthcheck`, hooks and `skein exec`, but not to the image's own health check or `docker exec`. Default: the engine's.",
+  ),
   userns_mode: supported(choice(hostOnly), "host", "`host` disables user namespaces."),
   uts: supported(choice(hostOnly), "host", "`host` uses the node's host name."),
 };

@@ -28,7 +28,6 @@ const notYetKeys: Readonly<Record<string, string>> = {
   models: modelsNote,
   provider:
     "Services managed by an external provider. The cluster cannot start or monitor such a Compose plugin: run it yourself, and put its address in `x-external`.",
-  umask: "The file mode mask of the container's process. Run `umask` in its command instead.",
   use_api_socket: "The engine's API inside the container.",
   "x-driver": "An alternative task driver on some nodes.",
 };

@@ -67,7 +67,7 @@ const engineRules: FieldRules<EngineOptions> = {
   // The engine accepts only sysctls of the container's own namespaces.
   sysctls: "allowed",
   domainName: "owned",
-  ...allow("dnsServers", "dnsOptions", "dnsSearch", "groups", "tty", "openStdin"),
+  ...allow("dnsServers", "dnsOptions", "dnsSearch", "groups", "tty", "openStdin", "umask"),
   ...allow("cpuShares", "cpuPeriodMicros", "cpuQuotaMicros", "cpuSet", "pidsLimit", "shmBytes"),
   ...allow("memorySwapBytes", "memorySwappiness", "blockWeight", "storageOptions"),
   extraHosts: allow("host", "address"),

@@ -198,6 +198,8 @@ const engineOptions = z.strictObject({
   extraHosts: z.array(z.strictObject({ host: text, address: text })).optional(),
   groups: optionalTexts,
   ulimits: z.record(text, z.strictObject({ soft: integer, hard: integer })).optional(),
+  /** Skein's launcher sets it, since few engines can. */
+  umask: z.int().min(0).max(0o7777).optional(),
   sysctls: stringMap.optional(),
   devices: z.array(z.strictObject({ source: text, target: text, permissions: text })).optional(),
   deviceRules: optionalTexts,

@@ -30,6 +30,7 @@ export function compileEngine(
     extraHosts: compileExtraHosts(service, diagnostics),
     groups: readList(service, "group_add")?.sort(),
     ulimits: compileUlimits(service, diagnostics),
+    umask: compileUmask(service),
     sysctls: readMap(service, "sysctls"),
     devices: compileDevices(service, diagnostics),
     deviceRules: readList(service, "device_cgroup_rules"),
@@ -82,6 +83,26 @@ function cpuOptions(service: Section, diagnostics: Diagnostics) {
     cpuRealtimeRuntimeMicros: service.integer("cpu_rt_runtime"),
     cpuSet,
   };
+}
+
+/** As in Compose, a number without a leading zero is decimal, also in quotes. */
+function compileUmask(service: Section): number | undefined {
+  const tree = service.tree("umask");
+  if (tree?.kind === "scalar" && tree.type === "null") return undefined;
+  const text = service.text("umask");
+  if (text === undefined) return undefined;
+  const octal = /^0o?([0-7]+)$/i.exec(text)?.[1];
+  const umask = octal === undefined ? Number(text) : Number.parseInt(octal, 8);
+  const isNumber = octal !== undefined || /^(?:0|[1-9]\d*)$/.test(text);
+  if (!isNumber || umask > 0o7777) {
+    service.reject("umask", "an octal number such as `0027`");
+    return undefined;
+  }
+  if (/^(?:22|27|77)$/.test(text)) {
+    const message = `\`umask: ${text}\` is decimal, and means 0${umask.toString(8)}`;
+    service.diagnostics.notice(service.positionOf("umask"), message, `write \`0${text}\``);
+  }
+  return umask;
 }
 
 function compileDnsServers(service: Section, diagnostics: Diagnostics): string[] | undefined {

@@ -10,6 +10,7 @@ import {
   type RuntimeInfo,
 } from "../../../agent/runtime/index.ts";
 import { buildLauncher } from "../../../agent/runtime/io/docker/programs/executables.ts";
+import { launcherPath, mountLauncher } from "../../../agent/runtime/launcher.ts";
 import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
 import { type Abortable, assert, CodedError, messageOf, type TaskId } from "../../../lib/index.ts";
 import { allowExecution } from "../../../lib/io/exec-directory.ts";
@@ -52,8 +53,6 @@ export type PodInputsDeps = Pick<NodeContext, "state" | "logger"> & {
   /** On disk, for the termination messages of exited containers. */
   readonly messageDirectory: string;
 };
-
-const launcherPath = "/.skein-launcher";
 
 type Pod = InputContext & {
   readonly task: TaskId;
@@ -235,22 +234,22 @@ export class PodInputs {
     request: ContainerRequest,
     environment: Environment,
   ): Promise<ContainerRequest> {
-    const { template, labels } = request;
+    const { template } = request;
     const plan = planLauncher(template, environment);
     if (plan === undefined) return { ...request, template: expandCommand(template, environment) };
-    const executable = buildLauncher(container.engine.arch, plan.replacements);
+    const executable = buildLauncher(
+      container.engine.arch,
+      plan.replacements,
+      template.engine?.umask,
+    );
     assert(executable !== undefined, "a node that runs a sandbox can run a launcher");
     await this.#makeDirectory(container);
     const source = this.#pathOf(container, launcherPath);
     rmSync(source, { force: true });
     writeFileSync(source, executable, { mode: 0o600 });
     chmodSync(source, 0o111);
-    const mount = { kind: "bind", source, target: launcherPath, readOnly: true } as const;
-    return {
-      ...request,
-      labels: { ...labels, [containerLabels.launcher]: launcherPath },
-      template: { ...template, environment: plan.environment, mounts: [...template.mounts, mount] },
-    };
+    const withReferences = { ...template, environment: plan.environment };
+    return mountLauncher({ ...request, template: withReferences }, source);
   }
 
   async #write(container: Container, projection: ProjectionSpec): Promise<void> {

@@ -284,7 +284,8 @@ function addContainerFields(
   }
   const { test, ...timing } = rest.healthCheck ?? {};
   if (test !== undefined) fields.set(`${prefix}health check test`, formatHealthTest(test));
-  flatten(fields, prefix.trimEnd(), { ...rest, healthCheck: timing });
+  const engine = { ...rest.engine, umask: rest.engine?.umask?.toString(8).padStart(4, "0") };
+  flatten(fields, prefix.trimEnd(), { ...rest, engine, healthCheck: timing });
 }
 
 function formatHealthTest(test: NonNullable<TaskTemplate["healthCheck"]>["test"]): string {

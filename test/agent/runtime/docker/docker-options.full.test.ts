@@ -180,6 +180,7 @@ const cases: readonly Case[] = [
     inside: "grep 'open files' /proc/1/limits",
     output: /\b333 +444\b/,
   },
+  { key: "umask", lines: "umask: 027", inside: "grep Umask /proc/1/status", output: /\t0027$/ },
   {
     key: "userns_mode",
     lines: "userns_mode: host",
@@ -295,6 +296,7 @@ const skip = (await whyNoDocker()) ?? false;
 t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   const runtime = await openDockerRuntime({
     ...contractOwner,
+    dataDir: t.testdir(),
     logger: silentLogger,
     clock: systemClock,
   });

@@ -37,6 +37,20 @@ for (const { architecture, runner, skip } of architectures) {
         t.match(run({ PATH: "/bin" }, command), failure);
     },
   );
+
+  t.test(
+    `the launcher for ${architecture} sets a umask only if it has one`,
+    { skip },
+    async (t) => {
+      const file = join(t.testdir(), "launcher");
+      const run = (umask?: number) => {
+        writeFileSync(file, buildLauncher(architecture, new Map(), umask) ?? "", { mode: 0o755 });
+        const script = 'umask 011; "$@" /bin/sh -c umask';
+        return spawnSync("sh", ["-c", script, "sh", runner, file], { encoding: "utf8" }).stdout;
+      };
+      t.strictSame([run(0o027), run(0), run()], ["0027\n", "0000\n", "0011\n"]);
+    },
+  );
 }
 
 t.test("the launcher gets the command that the engine would have run", async (t) => {
@@ -45,6 +59,7 @@ t.test("the launcher gets the command that the engine would have run", async (t)
     [{}, "init default"],
     [{ command: ["args"] }, "init args"],
     [{ entrypoint: ["own"] }, "own"],
+    [{ entrypoint: [""], command: ["args"] }, "args"],
   ] satisfies [object, string][]) {
     const { entrypoint, command } = await withLauncher(
       { "skein.launcher": "/l" },

@@ -175,6 +175,7 @@ class DockerRuntime implements ContainerRuntime {
       retainedVolumes: new RetainedVolumes(dataDir && join(dataDir, "volumes.json"), logger),
       attachRegistry: this.#attachRegistry,
       settings: { nodeId, clusterId, network, hostAddress, dataLocation, dns: this.dns },
+      dataDirectory: dataDir,
       logger: options.logger,
     });
     const labels = [

@@ -14,6 +14,7 @@ import type {
   ContainerRunOptions,
 } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { resolveCommand } from "../../../launcher.ts";
 import { hasOwnKernel } from "../containers/docker-container.ts";
 import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
 import type { DockerEngine } from "../docker-engine.ts";
@@ -76,7 +77,9 @@ export class TaskAddresses {
     const { address, resolver } = request.discovery ?? {};
     if (address === undefined || resolver === undefined || directory === undefined) return;
     if (!takesTaskAddress(request) || (await this.#hasOwnKernel(request.template, options))) return;
-    const argv = await resolveCommand(request.template, images, options);
+    const argv = await resolveCommand(request.template, () =>
+      images.readCommand(request.template.image, options),
+    );
     // The engine reports a missing command. Podman recognizes systemd by the command's name.
     if (argv[0] === undefined || /(?:^|\/)systemd$|\/sbin\/init$/.test(argv[0])) return;
     const obstacle = process.geteuid?.() === 0 ? findMissingTool() : "the daemon is not root";
@@ -245,16 +248,4 @@ function takesTaskAddress({ template, networkOf, pod }: ContainerRequest): boole
     return false;
   // A container's own NAT rules and routes would override ours.
   return ![template, ...(template.pod?.others ?? [])].some(mayManageNetwork);
-}
-
-/** Returns the arguments that the engine would run, by Docker's rules. */
-async function resolveCommand(
-  { image, entrypoint, command = [] }: TaskTemplate,
-  images: DockerImages,
-  options: Abortable,
-): Promise<readonly string[]> {
-  if (entrypoint?.length === 1 && entrypoint[0] === "") return command;
-  if (entrypoint !== undefined && entrypoint.length > 0) return [...entrypoint, ...command];
-  const defaults = await images.readCommand(image, options);
-  return [...(entrypoint ?? defaults.entrypoint), ...(command.length ? command : defaults.command)];
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Abortable } from "../../../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../../../lib/io/atomic-file.ts";
 import { labelForContainers } from "../../../../../lib/io/selinux.ts";
-import { buildWaitExecutable } from "../programs/executables.ts";
+import { buildWaitExecutable, hostArchitecture } from "../programs/executables.ts";
 import { permitCapabilities } from "../programs/file-capabilities.ts";
 import { assignedFlag } from "./assign-address.ts";
 
@@ -28,9 +28,8 @@ export async function installWaitProgram(
   variant: WaitVariant,
   options: Abortable,
 ): Promise<string> {
-  const architecture = process.arch === "x64" ? "amd64" : process.arch;
-  const executable = buildWaitExecutable(architecture, assignedFlag, waitTimeoutMs);
-  if (executable === undefined) throw new Error(`${architecture} is not supported`);
+  const executable = buildWaitExecutable(hostArchitecture, assignedFlag, waitTimeoutMs);
+  if (executable === undefined) throw new Error(`${hostArchitecture} is not supported`);
   const digest = hash("sha256", executable).slice(0, 8);
   const path = join(directory, `${waitProgramName}-${variant}-${digest}`);
   createDirectorySync(directory);

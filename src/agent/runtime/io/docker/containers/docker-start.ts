@@ -21,6 +21,7 @@ import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { isImageMissing, translateRunError } from "../docker-failures.ts";
 import type { DockerImages } from "../images/docker-images.ts";
 import { prepareLauncher } from "../programs/file-capabilities.ts";
+import { withUmaskLauncher } from "../programs/umask-launcher.ts";
 import { startWithClient } from "../streams/docker-attach.ts";
 import { type LogLimits, requiredLogLimits } from "../streams/docker-log-limits.ts";
 import type { RetainedVolumes } from "../volumes/anonymous-volumes.ts";
@@ -46,6 +47,7 @@ export class DockerStarter {
   readonly #orphans: DockerOrphans;
   readonly #attachRegistry: AttachRegistry;
   readonly #settings: DockerNodeSettings;
+  readonly #dataDirectory: string | undefined;
   readonly #logger: Logger;
   /**
    * The required log limits per requested driver, learned from the first container with that
@@ -63,6 +65,7 @@ export class DockerStarter {
     readonly retainedVolumes: RetainedVolumes;
     readonly attachRegistry: AttachRegistry;
     readonly settings: DockerNodeSettings;
+    readonly dataDirectory: string | undefined;
     readonly logger: Logger;
   }) {
     this.#engine = parts.engine;
@@ -74,12 +77,14 @@ export class DockerStarter {
     this.retainedVolumes = parts.retainedVolumes;
     this.#attachRegistry = parts.attachRegistry;
     this.#settings = parts.settings;
+    this.#dataDirectory = parts.dataDirectory;
     this.#logger = parts.logger;
   }
 
   /** Implements {@link ContainerRuntime.run}. */
-  async run(given: ContainerRequest, options: ContainerRunOptions): Promise<string> {
+  async run(requested: ContainerRequest, options: ContainerRunOptions): Promise<string> {
     const { signal } = options;
+    const given = await withUmaskLauncher(requested, this.#dataDirectory, { signal });
     const { image } = given.template;
     const template = await resolveUser(given.template, () => this.#images.readUser(image, options));
     const request = {

@@ -20,14 +20,20 @@ export function buildWaitExecutable(
   return buildExecutable("wait", architecture, settings);
 }
 
+/** The architecture of the programs that run on this host. */
+export const hostArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
+
 /** No text may contain NUL, and none of the keys may be empty. */
 export function buildLauncher(
   architecture: string,
   replacements: ReadonlyMap<string, string>,
+  umask?: number,
 ): Buffer | undefined {
+  const mask = Buffer.alloc(4);
+  mask.writeInt32LE(umask ?? -1);
   const strings = [...[...replacements].flat(), ""];
   const table = Buffer.from(strings.map((each) => `${each}\0`).join(""));
-  return buildExecutable("launcher", architecture, table);
+  return buildExecutable("launcher", architecture, Buffer.concat([mask, table]));
 }
 
 export function buildPauseExecutable(architecture: string): Buffer | undefined {

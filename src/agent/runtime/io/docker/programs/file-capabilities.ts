@@ -38,7 +38,7 @@ export async function prepareLauncher(
   );
 }
 
-function mayLoseCapabilities({ capAdd, capDrop, engine }: TaskTemplate): boolean {
+export function mayLoseCapabilities({ capAdd, capDrop, engine }: TaskTemplate): boolean {
   const hasNone = capAdd.length === 0 && capDrop.some((name) => /^(?:CAP_)?ALL$/i.test(name));
   const options = engine?.securityOptions ?? [];
   return !hasNone && options.some((option) => /^no-new-privileges(?:[:=]true)?$/.test(option));

@@ -1,16 +1,24 @@
 // Usage: launcher COMMAND [ARGUMENT...]
 //
-// Replaces arguments and variables with values that the engine must not see, and runs the command.
-// The appended data is a table of strings: pairs of a text and its replacement, then an empty one.
+// Replaces arguments and variables with values that the engine must not see, sets the umask, and
+// runs the command.
 
 #include "command.h"
+
+struct settings {
+  // Negative to keep that of the engine.
+  int32_t umask;
+  // Pairs of a text and its replacement, then an empty string.
+  char table[];
+};
 
 static const char *next_string(const char *text) {
   return text + length_of(text) + 1;
 }
 
 static const char *find_replacement(const char *text) {
-  for (const char *key = appended_data(); *key != '\0'; key = next_string(next_string(key))) {
+  const struct settings *settings = appended_data();
+  for (const char *key = settings->table; *key != '\0'; key = next_string(next_string(key))) {
     const char *rest = after_prefix(text, key);
     if (rest != NULL && *rest == '\0') return next_string(key);
   }
@@ -22,6 +30,8 @@ static void replace_all(char **texts) {
 }
 
 static int run(char **argv, char **environment) {
+  const struct settings *settings = appended_data();
+  if (settings->umask >= 0) SYSCALL(SYS_UMASK, settings->umask);
   char **command = argv + 1;
   replace_all(command);
   replace_all(environment);
