@@ -69,11 +69,15 @@ export class NetworkRenderer {
     const attachments = attachmentsOf(spec);
     const keyOf = (attachment: NetworkAttachment) =>
       this.#keys.get(networkIdentity(attachment)) ?? attachment.key;
-    if (attachments.some(({ aliases, address }) => aliases ?? address)) {
+    if (attachments.some(({ aliases, address, hidesName }) => aliases ?? address ?? hidesName)) {
       return Object.fromEntries(
         attachments.map((attachment) => [
           keyOf(attachment),
-          omitEmpty({ aliases: attachment.aliases, ipv4_address: attachment.address }),
+          omitEmpty({
+            aliases: attachment.aliases,
+            ipv4_address: attachment.address,
+            use_service_name_alias: attachment.hidesName && false,
+          }),
         ]),
       );
     }

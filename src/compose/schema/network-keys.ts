@@ -3,7 +3,6 @@
 import {
   boolean,
   noEffect,
-  notYet,
   optionalText,
   pairs,
   type SectionSchema,
@@ -102,9 +101,11 @@ export const attachmentKeys: SectionSchema = {
   interface_name: noEffect(`The name of the interface. ${rejectedIfReferenced}`, {
     defaults: ["eth0"],
   }),
-  use_service_name_alias: notYet("Whether the service has its own name on this network.", {
-    defaults: [true],
-  }),
+  use_service_name_alias: supported(
+    boolean,
+    "false",
+    "With `false`, the service's bare name does not resolve on this network, nor do the names of the other containers of its pod. Its aliases, `links` to it and names with its namespace still do. Default true.",
+  ),
   priority: noEffect("The order in which networks are attached."),
   gw_priority: noEffect("Selects the network of the default gateway."),
   driver_opts: noEffect("Options of the driver."),

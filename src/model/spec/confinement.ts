@@ -266,7 +266,7 @@ export const specRules: FieldRules<ServiceSpec> = {
       key: "owned",
       name: "owned",
       aliases: "owned",
-      ...allow("address", "subnet", "isInternal", "isExternal", "labels"),
+      ...allow("hidesName", "address", "subnet", "isInternal", "isExternal", "labels"),
     },
     // These affect only the service's own namespace.
     ...allow("links", "allow", "externals", "resolvesToTasks"),

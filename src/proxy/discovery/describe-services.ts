@@ -38,16 +38,24 @@ export function describeService(state: ClusterState, key: ServiceKey): ServiceDe
   const { spec, network, attachments } = declaration;
   const service = state.services.get(key);
   const { aliases = [], allow, links, externals } = network;
-  const commonAliases = [...aliases, ...listContainerNames(spec)];
+  const commonAliases = [...aliases, ...listHostNames(spec)];
   // A service that joins an external network does not repeat that the network is internal.
   const isInternalNetwork = ({ name, isInternal, isExternal }: (typeof attachments)[number]) =>
     isInternal === true || (isExternal === true && isProvided(state, facts.internalNetwork(name)));
   return {
     key,
-    networks: attachments.map(({ name, aliases: networkAliases = [] }) => ({
-      name,
-      aliases: [...new Set([...networkAliases, ...commonAliases].map(normalizeDnsName))],
-    })),
+    networks: attachments.map(({ name, aliases: networkAliases = [], hidesName }) => {
+      const all = [
+        ...networkAliases,
+        ...commonAliases,
+        ...(hidesName ? [] : listContainerNames(spec)),
+      ];
+      return {
+        name,
+        aliases: [...new Set(all.map(normalizeDnsName))],
+        ...(hidesName && { hidesName }),
+      };
+    }),
     ...(network === podNetwork && { isSandboxed: true }),
     ...(attachments.every(isInternalNetwork) && { isInternal: true }),
     ...(isNamedByPeer(state, declaration) && { resolvesToSlot: true }),
@@ -76,7 +84,7 @@ function isNamedByPeer(state: ClusterState, declaration: Declaration): boolean {
 function listPeerFacts({ spec, network, attachments }: Declaration): readonly string[] {
   if (spec === undefined) return [];
   const aliases = [network, ...attachments].flatMap((each) => each.aliases ?? []);
-  return listPeerNames(spec, [...aliases, ...listContainerNames(spec)]);
+  return listPeerNames(spec, [...aliases, ...listHostNames(spec), ...listContainerNames(spec)]);
 }
 
 /** Lists the cluster-wide names of a service's networks. */
@@ -205,15 +213,20 @@ function listAttachments(key: ServiceKey, network: NetworkSpec, spec: ServiceSpe
   }));
 }
 
-/** Lists the host name, and the names of the Compose services that were merged into the pod. */
-function listContainerNames(spec: ServiceSpec | undefined): readonly string[] {
+/** Lists the host name, without and with its domain. */
+function listHostNames(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined || spec.template.sandbox) return [];
-  const { hostname, engine, pod } = spec.template;
-  const sidecars = pod?.others.filter(({ role }) => role === "companion") ?? [];
+  const { hostname, engine } = spec.template;
   const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;
-  return [hostname, full, pod?.main, ...sidecars.map(({ name }) => name)].flatMap((name) =>
-    name && !hasSwarmTemplate(name) ? name : [],
-  );
+  return [hostname, full].flatMap((name) => (name && !hasSwarmTemplate(name) ? name : []));
+}
+
+/** Lists the names of the Compose services that were merged into the pod. */
+function listContainerNames(spec: ServiceSpec | undefined): readonly string[] {
+  const pod = spec?.template.pod;
+  if (pod === undefined || spec?.template.sandbox) return [];
+  const sidecars = pod.others.filter(({ role }) => role === "companion");
+  return [pod.main, ...sidecars.map(({ name }) => name)];
 }
 
 function resolveServiceKey(own: ServiceKey, name: string): ServiceKey {

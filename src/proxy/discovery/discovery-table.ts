@@ -89,8 +89,11 @@ const frontendSchema = z.object({
 export const discoveryServiceSchema = z.object({
   key: id<ServiceKey>(),
   address,
-  /** Its networks by cluster-wide name, with its lower-case aliases on each. */
-  networks: z.array(z.object({ name: text, aliases: texts })).readonly(),
+  /**
+   * Its networks by cluster-wide name, with its lower-case aliases on each. With `hidesName`, its own
+   * name resolves there only with its namespace, or through a link.
+   */
+  networks: z.array(z.object({ name: text, aliases: texts, hidesName: optionalTrue })).readonly(),
   /**
    * The service is a frontend. Its tasks belong to other services, and list the frontend's ports.
    */

@@ -97,6 +97,8 @@ class NameLookup {
   /** A pod on the host network looks like a host process. */
   readonly #mayBePod: boolean;
   #aliases = 0;
+  /** The name is the target of one of the client's links. */
+  #isLinked = false;
   #hidden: DiscoveryService | undefined;
   /** The namespaces that the current pass searches for an unqualified name. */
   #unqualified: "own" | "all" = "own";
@@ -112,6 +114,7 @@ class NameLookup {
   find(queried: string): LookupResult | undefined {
     const link = ownValue(this.#client?.links, queried);
     const name = link ?? queried;
+    this.#isLinked = link !== undefined;
     const full = stripZone(name, serviceZone) ?? stripZone(name, "svc");
     // An alias of another namespace must not shadow a name such as `db.shop` or `shop-db-1`.
     const found =
@@ -217,7 +220,10 @@ class NameLookup {
       ) {
         this.#hidden ??= service;
       }
-      return networks.some(({ aliases }) => isOwnName(service) || aliases.includes(name));
+      if (networks.some(({ aliases }) => aliases.includes(name))) return true;
+      const isLinkTarget = this.#isLinked && this.#isInClientNamespace(service);
+      const isExplicit = namespace !== undefined || isLinkTarget;
+      return isOwnName(service) && networks.some(({ hidesName }) => isExplicit || !hidesName);
     });
     return prefer(
       prefer(visible, (each) => this.#isInClientNamespace(each)),
@@ -287,7 +293,12 @@ class NameLookup {
     const isOn = ({ networks }: DiscoveryService) =>
       networks.some((each) => each.name.toLowerCase() === network);
     if (this.#client === undefined || !isOn(this.#client)) return undefined;
-    return toServiceResult(this.#services(name, undefined).filter(isOn));
+    const isNamedOn = ({ networks }: DiscoveryService) =>
+      networks.some(
+        (each) =>
+          each.name.toLowerCase() === network && (!each.hidesName || each.aliases.includes(name)),
+      );
+    return toServiceResult(this.#services(name, undefined).filter(isNamedOn));
   }
 
   /** Resolves a task's host name, which clustered applications advertise to their peers. */

@@ -24,6 +24,7 @@ t.test("Explicit network defaults do not change the spec", async (t) => {
   for (const lines of [
     "networks: [default]",
     "networks: {default: {aliases: []}}",
+    "networks: {default: {use_service_name_alias: true}}",
     "network_mode: bridge",
     "network_mode: default",
     "container_name: web",
@@ -53,6 +54,21 @@ networks:
   t.strictSame(webWith("", "networks: {default: {external: true, name: all}}")?.network, {
     attachments: [{ key: "default", name: "all", isExternal: true }],
   });
+});
+
+t.test("`use_service_name_alias: false` hides a name, except from links", async (t) => {
+  const hidden = "networks: {default: {use_service_name_alias: false}}";
+  const services = compile(`services:
+  db: {image: x, ${hidden}}
+  web: {image: x, links: [db]}
+  main: {image: x, x-pod: pod, ${hidden}}
+  side: {image: x, x-pod: pod, networks: [default]}
+  api: {image: x, links: [main]}`);
+  for (const name of ["db", "pod"])
+    t.strictSame(services.get(name)?.network?.attachments, [{ key: "default", hidesName: true }]);
+  t.strictSame(services.get("web")?.network, { links: { db: "db" } });
+  t.strictSame(services.get("api")?.network, { links: { main: "pod" } });
+  t.match(formatSpecDiff(web(""), web(hidden)).join(), /network default service name.*hidden/);
 });
 
 t.test("Aliases, links and allowed callers are compiled into the spec", async (t) => {

@@ -209,6 +209,42 @@ t.test("aliases are scoped to their network, and links to their service", async 
   });
 });
 
+t.test(
+  "a hidden name resolves only with its namespace, by a link or on another network",
+  async (t) => {
+    const shared = { key: "shared", name: "shared" };
+    const hiding = { ...shared, hidesName: true as const, aliases: ["shop-data"] };
+    const pod = { main: "first", others: [] };
+    const cluster = new DiscoveryFixture()
+      .add("db", ["n1"], {
+        network: { attachments: [hiding, { key: "back" }] },
+        template: template({ hostname: "store", pod }),
+      })
+      .add("web", ["n1"], { network: { attachments: [shared] } })
+      .add("linked", ["n1"], { network: { attachments: [shared], links: { db: "db", sql: "db" } } })
+      .add("both", ["n1"], { network: { attachments: [shared, { key: "back" }] } })
+      .add("blog/web", ["n1"], { network: { attachments: [shared], links: { sql: "db" } } });
+    for (const client of ["web", "blog/web"]) {
+      assertResolves(t, cluster, client, {
+        db: "(outside)",
+        first: "(outside)",
+        "db-1": "(outside)",
+        "tasks.db": "(outside)",
+        "shop-data": "db",
+        "shop-data.shared": "db",
+        store: "db",
+        "db.shop": "db",
+        "shop-db-1": "db.1",
+      });
+    }
+    assertResolves(t, cluster, "linked", { db: "db", sql: "db" });
+    assertResolves(t, cluster, "blog/web", { sql: "(none)" });
+    assertResolves(t, cluster, "both", { db: "db", first: "db", "db.shared": "(outside)" });
+    cluster.add("blog/db", ["n1"], { network: { attachments: [shared] } });
+    assertResolves(t, cluster, "web", { db: "blog/db" });
+  },
+);
+
 t.test("x-external names resolve only within their namespace", async (t) => {
   const network = { externals: { db: "DB.example.com.", old: "10.0.0.5", job: "10.0.0.6" } };
   const cluster = new DiscoveryFixture().add("web", ["n1"], { network }).add("job").add("blog/web");

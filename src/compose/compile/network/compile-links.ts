@@ -13,8 +13,14 @@ export type ServiceLink = {
   readonly isLocal: boolean;
 };
 
-/** `known` maps each service name in the manifest to its cluster service. */
-export function compileLinks(section: Section, known: ReadonlyMap<string, string>): ServiceLink[] {
+export type LinkTargets = {
+  /** Maps each service name in the manifest to its cluster service. */
+  readonly known: ReadonlyMap<string, string>;
+  /** The cluster services that hide their names on a network. */
+  readonly hidden: ReadonlySet<string>;
+};
+
+export function compileLinks(section: Section, { known, hidden }: LinkTargets): ServiceLink[] {
   const { diagnostics } = section;
   return ["links", "external_links"].flatMap((key) => {
     const tree = section.tree(key);
@@ -35,11 +41,11 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
           () => didYouMean(name, known.keys()) ?? "remove the link, or use `external_links`",
         );
       }
-      return {
-        target: service ?? name,
-        alias: alias === name || alias === service ? undefined : alias,
-        isLocal: service !== undefined,
-      };
+      const target = service ?? name;
+      const isLocal = service !== undefined;
+      // The link gives such a service a name, even if that is its own.
+      if (hidden.has(target)) return { target, alias: alias ?? name, isLocal };
+      return { target, alias: alias === name || alias === service ? undefined : alias, isLocal };
     });
   });
 }

@@ -135,7 +135,8 @@ function compileAttachments(
       diagnostics.problem(position, `the network \`${excerpt(key)}\` is not declared`, hint);
     }
     const aliases = entry.texts("aliases").flatMap(({ text }) => text || []);
-    return { key, ...networks.get(key)?.network, aliases };
+    const hidesName = entry.boolean("use_service_name_alias") === false;
+    return { key, ...networks.get(key)?.network, aliases, ...(hidesName && { hidesName }) };
   });
 }
 
@@ -180,8 +181,9 @@ function impliedMode({ name, isExternal }: NetworkAttachment): Mode {
 function mergeAttachments(attachments: readonly NetworkAttachment[]): readonly NetworkAttachment[] {
   const byKey = new Map<string, NetworkAttachment>();
   for (const { aliases: own = [], ...network } of attachments) {
-    const aliases = [...new Set([...own, ...(byKey.get(network.key)?.aliases ?? [])])].sort();
-    byKey.set(network.key, { ...network, ...(aliases.length > 0 && { aliases }) });
+    const earlier = byKey.get(network.key);
+    const aliases = [...new Set([...own, ...(earlier?.aliases ?? [])])].sort();
+    byKey.set(network.key, { ...earlier, ...network, ...(aliases.length > 0 && { aliases }) });
   }
   return [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }

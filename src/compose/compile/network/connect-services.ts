@@ -12,7 +12,7 @@ import { excerpt } from "../../schema/tree.ts";
 import { compileExternals } from "../compile-externals.ts";
 import type { CompiledService } from "../compile-service.ts";
 import type { PodGroup } from "../pods/pod-groups.ts";
-import { addLinkDependencies, compileLinks } from "./compile-links.ts";
+import { addLinkDependencies, compileLinks, type LinkTargets } from "./compile-links.ts";
 import type { NetworkMembership } from "./compile-networks.ts";
 
 type File = {
@@ -24,8 +24,7 @@ type File = {
   readonly memberships: ReadonlyMap<string, NetworkMembership>;
 };
 
-/** `known` maps each service name in the manifest to its cluster service. */
-type Context = File & { readonly known: ReadonlyMap<string, string> };
+type Context = File & LinkTargets;
 
 const serviceName = new RegExp(servicePattern);
 
@@ -37,11 +36,15 @@ export function connectServices(
   for (const { name, members } of file.groups) {
     for (const each of [name, ...members]) known.set(each, name);
   }
+  const hidden = new Set<string>();
+  for (const [name, { attachments }] of file.memberships) {
+    if (attachments.some(({ hidesName }) => hidesName)) hidden.add(known.get(name) ?? name);
+  }
   const membersByPod = new Map(file.groups.map(({ name, members }) => [name, members]));
   const read = services.map((service) => {
     const { name } = service.spec;
     const members = membersByPod.get(name) ?? [];
-    return { service, ...readNetwork({ name, members }, { ...file, known }) };
+    return { service, ...readNetwork({ name, members }, { ...file, known, hidden }) };
   });
   const taken = read.flatMap(({ service, names }) =>
     names.map((name) => [name.toLowerCase(), service.spec.name] as const),
@@ -64,7 +67,7 @@ function readNetwork({ name, members }: PodGroup, context: Context) {
   const attachments = [...(context.memberships.get(members[0] ?? name)?.attachments ?? [])];
   const containerNames = sections.flatMap((each) => each.text("container_name") ?? []);
   const aliases = [...new Set(containerNames)].filter((each) => each !== name).sort();
-  const links = sections.flatMap((each) => compileLinks(each, context.known));
+  const links = sections.flatMap((each) => compileLinks(each, context));
   const renamed = links.flatMap(({ alias, target }) => (alias ? [[alias, target] as const] : []));
   const allow = compileAllow(sections, context);
   const modes = sections.map((each) =>

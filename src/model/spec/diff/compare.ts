@@ -216,6 +216,7 @@ function addNetworkFields(
     const kinds = `${attachment.isExternal ? " (external)" : ""}${attachment.isInternal ? " (internal)" : ""}`;
     fields.set(name, networkName(namespace, attachment) + kinds);
     flatten(fields, `${name} aliases`, attachment.aliases?.join(", "));
+    flatten(fields, `${name} service name`, attachment.hidesName && "hidden");
     each(fields, `${name} label`, Object.entries(attachment.labels ?? {}));
   }
   flatten(fields, "other names", aliases?.join(", "));

@@ -15,6 +15,8 @@ const attachmentSpec = z.strictObject({
   name: text.optional(),
   /** Additional DNS names of the service on this network. */
   aliases: texts.optional(),
+  /** On this network, the names of the service and its containers resolve only with a namespace. */
+  hidesName: optionalTrue,
   /**
    * The manifest's static address and subnet, if containers refer to them. See
    * `replace-addresses.ts`.

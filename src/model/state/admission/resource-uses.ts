@@ -125,16 +125,15 @@ function networkUses(spec: ServiceSpec): readonly ResourceUse[] {
   const { hostname, engine, pod } = spec.template;
   const host = hostname && resolveTemplatedName(hostname, spec);
   const sidecars = pod?.others.filter(({ role }) => role === "companion") ?? [];
-  const names = [
-    spec.name,
+  const ownNames = [spec.name, pod?.main, ...sidecars.map(({ name }) => name)];
+  const otherNames = [
     ...aliases,
     host,
     host && engine?.domainName && `${host}.${engine.domainName}`,
-    pod?.main,
-    ...sidecars.map(({ name }) => name),
   ];
   return attachments.flatMap((attachment): ResourceUse[] => {
     const network = networkName(spec.namespace, attachment);
+    const names = attachment.hidesName ? otherNames : [...ownNames, ...otherNames];
     return [
       { kind: "network", name: network, isExternal: attachment.isExternal === true },
       ...[...names, ...(attachment.aliases ?? [])].flatMap((name) =>

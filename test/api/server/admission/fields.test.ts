@@ -290,6 +290,23 @@ t.test(
   },
 );
 
+t.test("a hidden name is claimed neither by its service nor against it", async (t) => {
+  const hidden = { attachments: [{ ...edge, hidesName: true as const }] };
+  const named = (namespace: string, network: typeof hidden | typeof onEdge) =>
+    put(serviceSpec({ namespace, name: foreign.dns, network }));
+  t.match(running().commit(named("shop", onEdge)), /^forbidden/);
+  t.equal(running().commit(named("shop", hidden)), "");
+  const beside = new AdmissionFixture().admin(
+    putSecret(own.secret),
+    put(createService(own)),
+    named(foreign.namespace, hidden),
+  );
+  t.equal(beside.commit(named("shop", onEdge)), "");
+  // To show the name again is to claim it.
+  const hiding = running().admin(named("shop", hidden));
+  t.match(hiding.commit(named("shop", onEdge)), /^forbidden/);
+});
+
 /** The verdicts of every route that takes specs, and of the state machine. */
 async function verdictsOn(fixture: AdmissionFixture, spec: ServiceSpec): Promise<string[]> {
   // A port from a range is chosen after the permission check.
