@@ -204,12 +204,20 @@ export class ActionRunner {
       const message = `The container cannot have its cluster address, and uses one that only its node reaches: ${problem}. Check the node with: skein doctor`;
       this.#options.onIncident?.({ taskId, reason: "NetworkDegraded", message });
     };
+    const warnings = new Set<string>();
+    const onEngineWarning = (warning: string) => void warnings.add(warning);
     const containerId = await withTimeout(
       clock,
       { timeoutMs: startTimeoutMs, signal },
-      (deadlineSignal) => run(request, { onAddressProblem, signal: deadlineSignal }),
+      (deadlineSignal) =>
+        run(request, { onAddressProblem, onEngineWarning, signal: deadlineSignal }),
     );
     this.#engineErrorSinceMs.delete(taskId);
+    if (warnings.size > 0) {
+      const subject = container.name === "" ? "the container" : `the container ${container.name}`;
+      const message = `The engine has started ${subject} with a warning: ${[...warnings].join(" ")}`;
+      this.#options.onIncident?.({ taskId, reason: "EngineWarned", message });
+    }
     if (network?.problem && container.role === "main" && restarts === 0) {
       const message = `The pod cannot bind its cluster address, and uses ${network.pod.address} instead: ${network.problem}. Check the node with: skein doctor`;
       this.#options.onIncident?.({ taskId, reason: "NetworkDegraded", message });

@@ -4,7 +4,7 @@ import type { TaskFailure } from "../model/reasons/schemas.ts";
 /** A task event that does not show in the task's status. */
 export type TaskIncident = {
   readonly taskId: TaskId;
-  readonly reason: "HookFailed" | "OOMKilled" | "NetworkDegraded";
+  readonly reason: "HookFailed" | "OOMKilled" | "NetworkDegraded" | "EngineWarned";
   readonly message: string;
   readonly failure?: TaskFailure;
 };

@@ -18,6 +18,7 @@ function createRunner(
   takesMs: Partial<Record<Step, number>> = {},
   fails: Partial<Record<Step, string>> = {},
   addressProblem?: string,
+  engineWarnings: readonly string[] = [],
 ) {
   const clock = new WatchedClock();
   const calls: unknown[][] = [];
@@ -37,9 +38,10 @@ function createRunner(
   runtime.ensureImage = stub("pull");
   runtime.stop = stub("stop");
   runtime.remove = stub("remove");
-  runtime.run = async (request, { signal, onAddressProblem }) => {
+  runtime.run = async (request, { signal, onAddressProblem, onEngineWarning }) => {
     const { name, taskId: _id, template: _template, labels: _labels, ...args } = request;
     if (addressProblem !== undefined) onAddressProblem?.(addressProblem);
+    for (const warning of engineWarnings) onEngineWarning?.(warning);
     await stub("run")(name, { ...args, signal });
     return "new";
   };
@@ -154,6 +156,17 @@ t.test("start reports a container that runs without its slot's address", async (
     { taskId: t1, reason: "NetworkDegraded", message: /nsenter is not installed/ },
   ]);
   t.strictSame(told, ["t1 started at 0"]);
+});
+
+t.test("start reports the engine's warnings in one incident, each of them once", async (t) => {
+  const { perform, incidents } = createRunner({}, {}, undefined, [
+    "No swap.",
+    "No pids.",
+    "No swap.",
+  ]);
+  await perform(start());
+  const message = "The engine has started the container with a warning: No swap. No pids.";
+  t.strictSame(incidents, [{ taskId: t1, reason: "EngineWarned", message }]);
 });
 
 t.test("start of a single-container job passes no network, volumes or owner", async (t) => {

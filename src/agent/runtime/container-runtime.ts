@@ -232,6 +232,8 @@ export type ContainerRunOptions = {
   readonly mayStart?: () => Promise<unknown>;
   /** Called if the container has started without its task's address. Gets a sentence fragment. */
   readonly onAddressProblem?: (problem: string) => void;
+  /** Gets each warning of the engine about a new container, possibly more than once. */
+  readonly onEngineWarning?: (warning: string) => void;
   readonly signal: AbortSignal;
 };
 

@@ -153,6 +153,8 @@ async function findFailures(
       pending?.reason !== "dependency" &&
       // A failed `pre_stop` hook is a consequence of the failure.
       reason !== "HookFailed" &&
+      // The container has started all the same.
+      reason !== "EngineWarned" &&
       (followed === undefined || revision === followed || reason === "Pending"),
   );
 }

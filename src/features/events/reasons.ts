@@ -106,6 +106,10 @@ export const eventReasons = {
     "A container or pod cannot bind its cluster address, and uses its address on the node instead.",
     "Run the daemon as root on the host, with service discovery and nft or iptables.",
   ),
+  EngineWarned: warning(
+    "The container engine has warned about a new container, usually of a setting that it has discarded.",
+    "Remove the setting, or place the service on a node whose kernel supports it.",
+  ),
   HookFailed: warning(
     "A `pre_stop` hook failed or timed out. The task is stopped anyway.",
     "Fix the `pre_stop` hook and deploy again.",

@@ -60,6 +60,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   OOMKilled: true,
   HookFailed: false,
   NetworkDegraded: true,
+  EngineWarned: false,
   Restarted: false,
   Completed: true,
   Failed: false,

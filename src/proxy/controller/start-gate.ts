@@ -54,7 +54,7 @@ export class StartGate {
     const { state, observations, status } = this.#options;
     const task = state.get().tasks.get(request.taskId);
     if (task === undefined || state.get().addresses === undefined)
-      return await runtime.run(request, { signal });
+      return await runtime.run(request, options);
     const sandbox = request.pod?.bridgeAddress;
     if (sandbox !== undefined && isIsolated(resolveTaskPolicy(state.get(), task))) {
       // Only a table that is planned after the report filters the sandbox, however late that is.
@@ -71,7 +71,7 @@ export class StartGate {
     if (status.get()?.resolver === undefined) await mayStart();
 
     const resolver = status.get()?.resolver;
-    if (resolver === undefined) return await runtime.run(request, { signal });
+    if (resolver === undefined) return await runtime.run(request, options);
     const discovery = {
       resolver,
       clientDomain: taskSearchDomain(task.id),

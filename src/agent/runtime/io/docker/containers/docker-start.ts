@@ -1,6 +1,7 @@
 // Creates, starts and restarts Docker containers.
 
 import type { Container as DockerContainer } from "dockerode";
+import { z } from "zod";
 import { type Abortable, type Logger, messageOf } from "../../../../../lib/index.ts";
 import type { AttachRegistry } from "../../../attach-registry.ts";
 import { containerLabels } from "../../../container-labels.ts";
@@ -35,6 +36,8 @@ import { assertPodmanSupports, preparePodmanMounts } from "./podman-create.ts";
 
 /** Error codes for which recreating the container would not help. */
 const nonRetryableCodes = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);
+
+const createdSchema = z.object({ Id: z.string(), Warnings: z.array(z.string()).nullish() });
 
 /** Restarts an exited container if possible, and otherwise creates a new one. */
 export class DockerStarter {
@@ -196,7 +199,7 @@ export class DockerStarter {
     let isNameTaken = false;
     using starting = new DisposableStack();
     try {
-      const created = await this.#create(errorPrefix, request, { addressSetup, signal }).catch(
+      const created = await this.#create(errorPrefix, request, { ...options, addressSetup }).catch(
         (error: unknown) => {
           isNameTaken = engineStatusOf(error) === 409;
           throw this.#addresses.classifyError(error);
@@ -236,8 +239,9 @@ export class DockerStarter {
   async #create(
     errorPrefix: string,
     request: ContainerRequest,
-    { addressSetup, signal }: Abortable & { readonly addressSetup: AddressSetup | undefined },
+    options: ContainerRunOptions & { readonly addressSetup: AddressSetup | undefined },
   ): Promise<DockerContainer> {
+    const { addressSetup, onEngineWarning, signal } = options;
     const { image, engine } = request.template;
     const parts = {
       engine: this.#engine,
@@ -255,9 +259,17 @@ export class DockerStarter {
       const extras = { anonymousVolumes, logLimits: logLimits ?? {} };
       const body = await this.#buildBody(request, extras, { signal: abortSignal });
       const _body = addressSetup ? addressSetup(body) : body;
-      // Pass the body separately, or the client would also encode it in the query string.
-      const options = { _query: { name: request.name }, _body, abortSignal };
-      return await this.#engine.docker.createContainer(options);
+      // The client's own method drops the warnings.
+      const response = await this.#engine.dial("/containers/create?", {
+        method: "POST",
+        // Pass the body separately, or the client would also encode it in the query string.
+        options: { _query: { name: request.name }, _body },
+        statusCodes: { 200: true, 201: true },
+        abortSignal,
+      });
+      const { Id, Warnings } = createdSchema.parse(response);
+      for (const warning of Warnings ?? []) onEngineWarning?.(warning);
+      return this.#engine.docker.getContainer(Id);
     };
     const uncancellable = { signal: this.#engine.closedSignal };
     const createOnce = () => this.#engine.call(errorPrefix, create, uncancellable);
