@@ -18,9 +18,10 @@ export function formatRolloutProgress(service: ServiceView): string {
 }
 
 function formatJobProgress({ job, running, revision }: ServiceView & { job: JobView }): string {
-  const { runs, completions, nextDueAt, skipsRun } = job;
+  const { runs, completions, nextDueAt, schedule, skipsRun } = job;
   const run = runs.at(-1);
   if (skipsRun && run?.revision !== revision) return "rolled back, does not run again";
+  if (run === undefined && schedule?.cron === "") return "runs only on request";
   if (run === undefined) return nextDueAt === null ? "waiting" : `next run at ${nextDueAt}`;
   const total = completions === null ? "" : ` of ${completions}`;
   const failed = run.failed === 0 ? "" : `, ${run.failed} failed`;

@@ -207,7 +207,11 @@ export const xScheduleKeys: SectionSchema = {
 };
 
 export const triggerKeys: SectionSchema = {
-  manual: supported(boolean, "false", "`false` makes `skein job run` refuse the job."),
+  manual: supported(
+    boolean,
+    "false",
+    "`false` makes `skein job run` and `skein once` refuse the job.",
+  ),
   schedule: supported(
     { kind: "items", section: "schedule", shape: "MINUTE HOUR DAY MONTH WEEKDAY" },
     '["0 3 * * *"]',

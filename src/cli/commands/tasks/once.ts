@@ -17,6 +17,7 @@ import {
   splitShellWords,
   type TaskTemplate,
 } from "../../../model/spec/index.ts";
+import { describeScheduleOnly } from "../../../model/spec/schedule-only.ts";
 import { validateServiceName } from "../../../model/state/validate-names.ts";
 import { declareNamedVolumes, generateManifestFile } from "../../deploy/one-off.ts";
 import { checkOutdated } from "../../deploy/outdated-dependencies.ts";
@@ -81,6 +82,8 @@ export async function once(
   const [target] = selectServices(manifest, [text]);
   if (target === undefined)
     throw new CliError("failed", "There is nothing to run. Name a service of the Compose file.");
+  if (target.schedule?.refusesManualRun)
+    throw new CliError("failed", describeScheduleOnly(`${namespace}/${target.name}`));
   const { clusterId } = await announceDeployTarget(session, files, manifest);
   await assertNotRenamed(session, { files, manifest, clusterId });
 

@@ -4,6 +4,7 @@ import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.
 import { editMap, type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
 import { runOnceAgainRemedy, runsOnlyOnce } from "../../spec/pods/run-once.ts";
+import { describeScheduleOnly } from "../../spec/schedule-only.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
@@ -30,10 +31,8 @@ export function triggerJob(
     const message = `${key} runs only once. ${runOnceAgainRemedy}`;
     return rejected(state, "invalid", message);
   }
-  if (service.spec.schedule?.refusesManualRun) {
-    const message = `${key} has \`manual: false\`, so only its schedule starts it. Remove that from its \`triggers\`.`;
-    return rejected(state, "invalid", message);
-  }
+  if (service.spec.schedule?.refusesManualRun)
+    return rejected(state, "invalid", describeScheduleOnly(key));
   const runs = service.runs ?? [];
   const active = runs.find((run) => run.state === "active");
   if (active !== undefined && service.spec.schedule?.overlap !== "allow") {
