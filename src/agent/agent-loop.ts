@@ -33,6 +33,7 @@ import {
   type SuspendedRuns,
   type TaskMode,
 } from "./shutdown.ts";
+import { StartOrder } from "./start-order.ts";
 import { StopOrder } from "./stop-order.ts";
 import {
   emptyTaskRecord,
@@ -73,6 +74,7 @@ class RunningAgent implements Agent {
   readonly #isEngineDown = new Cell(false);
   readonly #controller: Controller;
   readonly #localTasks: LocalTasks;
+  readonly #startOrder: StartOrder;
   readonly #stopOrder: StopOrder;
   readonly #monitor: ContainerMonitor;
   readonly #actions: ActionRunner;
@@ -97,6 +99,7 @@ class RunningAgent implements Agent {
     this.#taskMode = options.taskMode ?? new Cell<TaskMode>("normal");
     this.#suspendedRuns = options.suspendedRuns ?? new Cell<readonly string[]>([]);
     this.#localTasks = new LocalTasks(self, options.state);
+    this.#startOrder = new StartOrder(options);
     this.#stopOrder = new StopOrder(options, this.#localTasks);
     this.#monitor = new ContainerMonitor(options, this.#localTasks, {
       onHealth: () => {
@@ -170,8 +173,10 @@ class RunningAgent implements Agent {
       return true;
     });
     const { observations } = this.#options;
-    const dependents = filterChanges(observations ? [state, observations] : [state], () =>
-      this.#stopOrder.hasWaitEnded(),
+    const cluster = observations ? [state, observations] : [state];
+    const dependents = filterChanges(cluster, () => this.#stopOrder.hasWaitEnded());
+    const dependencies = filterChanges([...cluster, this.#statuses], () =>
+      this.#startOrder.hasNews(this.#statuses.get()),
     );
     const containers: Watchable = {
       subscribe: (wake) =>
@@ -187,6 +192,7 @@ class RunningAgent implements Agent {
       watch: [
         localTasks,
         dependents,
+        dependencies,
         containers,
         isSettled,
         drainChanged,
@@ -224,7 +230,7 @@ class RunningAgent implements Agent {
     this.#monitor.check(containers);
     const plan = this.#plan();
     this.#records = plan.records;
-    const actions = isSettled.get() ? plan.actions : [];
+    const actions = isSettled.get() ? this.#orderStarts(plan) : [];
     const suspensions = actions.filter(
       ({ taskId }) => isSuspending || this.#options.fencedOff?.get().has(taskId),
     );
@@ -235,8 +241,18 @@ class RunningAgent implements Agent {
     this.#isEngineDown.set(false);
     this.#isEngineUnreachable.set(false);
     this.#hasListed.set(true);
-    if (plan.nextWakeMs !== undefined)
-      this.#controller.wakeAfter(plan.nextWakeMs - clock.monotonic());
+    const wakeMs = Math.min(plan.nextWakeMs ?? Infinity, this.#startOrder.nextLimitMs ?? Infinity);
+    if (wakeMs < Infinity) this.#controller.wakeAfter(wakeMs - clock.monotonic());
+  }
+
+  #orderStarts({ actions, records }: NodePlan): NodePlan["actions"] {
+    return this.#startOrder.update({
+      tasks: this.#localTasks.tasks,
+      containers: this.#listing.containers,
+      records,
+      actions,
+      readStatuses: () => this.#report(),
+    });
   }
 
   async #list(signal: AbortSignal): Promise<readonly Container[]> {
@@ -297,8 +313,8 @@ class RunningAgent implements Agent {
     });
   }
 
-  #publish(): void {
-    const reported = reportTasks({
+  #report(): readonly TaskStatus[] {
+    return reportTasks({
       tasks: this.#localTasks.tasks,
       containers: this.#listing.containers,
       isChanging: (taskId) => this.#listing.changing.has(taskId),
@@ -313,6 +329,10 @@ class RunningAgent implements Agent {
       now: this.#options.clock.now(),
       monotonicMs: this.#options.clock.monotonic(),
     });
+  }
+
+  #publish(): void {
+    const reported = this.#report().map((status) => this.#startOrder.explain(status));
     const next =
       this.#taskMode.get() === "normal"
         ? reported

@@ -4,7 +4,12 @@ import type { TaskFailure } from "../model/reasons/schemas.ts";
 /** A task event that does not show in the task's status. */
 export type TaskIncident = {
   readonly taskId: TaskId;
-  readonly reason: "HookFailed" | "OOMKilled" | "NetworkDegraded" | "EngineWarned";
+  readonly reason:
+    | "HookFailed"
+    | "OOMKilled"
+    | "NetworkDegraded"
+    | "DependencyTimeout"
+    | "EngineWarned";
   readonly message: string;
   readonly failure?: TaskFailure;
 };

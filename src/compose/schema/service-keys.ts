@@ -144,7 +144,7 @@ const supportedServiceKeys: SectionSchema = {
   depends_on: supported(
     { kind: "references", section: "depends_on" },
     "[api]",
-    "Services that start first: a new revision of this one waits until they run, or meet `condition`. Later restarts do not wait. In a pod: containers that start first.",
+    "Services that start first: a new revision of this one waits until they run, or meet `condition`. So does a start after a reboot, for a limited time. In a pod: containers that start first.",
   ),
   ...serviceNetworkKeys,
   volumes_from: supported(

@@ -83,6 +83,14 @@ function describePermanentFailure(
 }
 
 function describeSlowStart(status: TaskStatus | undefined, node: string): FailureDescription {
+  const dependency = status?.details?.dependency;
+  if (dependency !== undefined) {
+    return {
+      reason: "start_slow",
+      predicate: (count) => `${byCount(count, "waits", "wait")} for ${dependency} to start`,
+      remedy: `Check why ${dependency} is slow to start. The wait has a time limit.`,
+    };
+  }
   const step =
     status === undefined
       ? `${node} has reported no status`

@@ -137,7 +137,8 @@ function restartEvent(previous: TaskStatus, current: TaskStatus): StatusEvent {
   const hasRun =
     previous.phase === "running" || previous.phase === "stopping" || current.exitCode !== undefined;
   const pauseMs = Math.max(0, (current.retryAtMs ?? 0) - current.sinceMs);
-  const after = pauseMs === 0 ? "at once" : `in ${Math.round(pauseMs / 100) / 10} s`;
+  const delay = pauseMs === 0 ? "at once" : `in ${Math.round(pauseMs / 100) / 10} s`;
+  const after = current.reason === "awaiting_dependency" ? "after that" : delay;
   // Messages from the engine or a probe may lack a final period.
   const why = (current.message || "The container stopped.").replace(/(?<![.!?])$/, ".");
   return hasRun

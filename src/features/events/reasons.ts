@@ -110,6 +110,10 @@ export const eventReasons = {
     "The container engine has warned about a new container, usually of a setting that it has discarded.",
     "Remove the setting, or place the service on a node whose kernel supports it.",
   ),
+  DependencyTimeout: warning(
+    "After a reboot or the loss of a node, a task has started without a service in its `depends_on`.",
+    "Repair that service. Then restart this one, if it does not connect by itself.",
+  ),
   HookFailed: warning(
     "A `pre_stop` hook failed or timed out. The task is stopped anyway.",
     "Fix the `pre_stop` hook and deploy again.",

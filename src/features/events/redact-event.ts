@@ -60,6 +60,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   OOMKilled: true,
   HookFailed: false,
   NetworkDegraded: true,
+  DependencyTimeout: true,
   EngineWarned: false,
   Restarted: false,
   Completed: true,

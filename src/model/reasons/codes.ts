@@ -8,6 +8,8 @@ export const failureCodes = {
   killed: "The container was killed or removed from outside Skein.",
   interrupted: "The container ended with its engine or host.",
   fenced: "The node stopped the container because it lost contact with the quorum.",
+  awaiting_dependency:
+    "After a reboot or the loss of a node, the task waits for a service in its `depends_on`.",
   paused: "The container was paused with the engine's own tools.",
   probe_failed: "The last health check failed. The container still runs.",
   unhealthy: "The container was stopped because its health check failed.",

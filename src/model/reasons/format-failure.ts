@@ -21,6 +21,8 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
       return `${subject} ended with the container engine or the machine${code}.`;
     case "fenced":
       return "Stopped here: this node had lost the majority of the voters, so that another one could run it.";
+    case "awaiting_dependency":
+      return `It waits for ${details.dependency ?? "a dependency"}.`;
     case "paused":
       return `paused by somebody, and left alone; it serves again after: docker unpause ${name}`;
     case "probe_failed":
@@ -56,6 +58,7 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
     case "data_unusable":
       return `The new version cannot use the files of the database: ${summary}`;
     case "start_failed":
+      if (details.lostPath !== undefined) return `The data in ${details.lostPath} has disappeared.`;
       return `${subject} cannot be started: ${summary}`;
     case "unknown":
       return summary;

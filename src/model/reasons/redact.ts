@@ -26,6 +26,8 @@ const publicFailureDetails = [
   "image",
   "imageProblem",
   "registry",
+  "lostPath",
+  "dependency",
 ] as const;
 
 /** Failures whose `output` is the end of the container's log, which a viewer may read anyway. */

@@ -41,6 +41,10 @@ export const failureSchema = z.object({
       .optional()
       .catch(undefined),
     registry: text,
+    /** The read-only host path that has lost its files. */
+    lostPath: text,
+    /** The awaited service, in the same namespace. */
+    dependency: text,
     /** The text is about the node that reports it, but does not name it. */
     isNodeSpecific: z.boolean().optional(),
     /** The cause alone, if `message` also holds context or a remedy. */

@@ -1,4 +1,8 @@
 import {
+  absentDependencyWaitMs,
+  startingDependencyWaitMs,
+} from "../../../src/agent/start-order.ts";
+import {
   maxArchiveBytes,
   maxIndexBytes,
   maxRemoteCharts,
@@ -42,6 +46,10 @@ export const limits: readonly (readonly [what: string, limit: string])[] = [
   ["Earlier revisions that a service keeps for rollbacks", count(keptRevisions)],
   ["`replicas` of a job", count(maxCompletions)],
   ["Runs that a job keeps", `${maxEndedRuns}, and the output of the last ${keptRuns}`],
+  [
+    "The wait for `depends_on` after a reboot",
+    `${formatSeconds(absentDependencyWaitMs)}, or ${formatSeconds(startingDependencyWaitMs)} for a service that is starting`,
+  ],
   ["A secret", formatBytes(maxValueBytes.secret)],
   ["A config", formatBytes(maxValueBytes.config)],
   ["Versions of a secret that `up` recognises as old", count(maxVersionRecords)],

@@ -139,12 +139,14 @@ function formatRestarts({
   exitCode: code,
   status,
   pod,
+  failure,
 }: TaskView): readonly string[] {
   const last = message === "" ? "" : ` Last: ${message}`;
   const times = restarts === 1 ? "once" : `${restarts} times`;
   if (restarts > 0) return [`  restarted ${times}.${last}`];
   if (message === "" && code === null) return [];
-  if (status === "running" || (pod && status === "preparing")) return [`  now       ${message}`];
+  const isWaiting = (pod && status === "preparing") || failure?.reason === "awaiting_dependency";
+  if (status === "running" || isWaiting) return [`  now       ${message}`];
   return [`  ended     ${message || `exit code ${code}`}`];
 }
 
