@@ -132,6 +132,21 @@ export const faults = {
   },
 } satisfies Record<string, Action>;
 
+/** Restarts the readers of host paths on the empty mount points of their disks. */
+export function unmountReadPaths({ cluster }: Scenario): boolean {
+  let hasUnmounted = false;
+  for (const { engine, daemon } of cluster.hosts) {
+    if (daemon?.starting) continue;
+    for (const { mount, directory } of engine.running) {
+      if (formOf(mount) !== "required" || directory.isDeleted) continue;
+      engine.deleteByHand(directory);
+      engine.disk.ensure(directory.source);
+      hasUnmounted = true;
+    }
+  }
+  return hasUnmounted;
+}
+
 export const fileServerFaults = {
   "long outage": (scenario, _project, other) => {
     const { context, cluster } = scenario;

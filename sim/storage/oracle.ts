@@ -9,12 +9,14 @@ import { volumesWithSource } from "../../src/model/state/claims/claims.ts";
 import {
   type ClusterState,
   type Command,
+  clusterVersionOf,
   noObservations,
   slotCount,
   type Task,
   tasksOf,
 } from "../../src/model/state/index.ts";
 import { objectsWithUid } from "../../src/model/state/objects/stored-object.ts";
+import { readPathsMinVersion } from "../../src/model/state/volumes/read-paths.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import {
   type ClusterObserver,
@@ -59,7 +61,10 @@ export class Oracle implements ClusterObserver {
   /** By task and mount: the uid of the claim that the task was created for. */
   readonly #claimUids = new Map<string, string>();
   readonly #watchdogs = new Map<StorageHost, WatchdogClient>();
+  /** The nodes and read-only paths whose files the cluster has had time to record. */
+  readonly #readPaths = new Set<string>();
   #movedAtMs = 0;
+  #upgradedAtMs = 0;
   #deployedAtMs = 0;
   /** Host paths whose sharers are on different nodes, with a warning. */
   readonly #splitPaths = new Set<string>();
@@ -95,9 +100,12 @@ export class Oracle implements ClusterObserver {
   ): void {
     if (command.kind === "update_tasks") this.#checkFirstPlacement(before, command.create);
     if (moves.includes(command.kind)) this.#movedAtMs = this.#context.now;
+    if (command.kind === "raise_rules") this.#upgradedAtMs = this.#context.now;
     if (!isFromOperator) return;
     const diskOf = (id: NodeId | undefined) =>
       this.#cluster().hosts.find(({ name }) => id?.startsWith(name))?.engine.disk;
+    if (command.kind === "mark_read_path")
+      this.#readPaths.delete(`${command.nodeId}:${command.name}`);
     if (command.kind === "reset_storage")
       this.datasets.release(command.name, diskOf(command.nodes[0]));
     if (command.kind !== "adopt_storage") return;
@@ -112,7 +120,10 @@ export class Oracle implements ClusterObserver {
       () => `${host} runs ${request.name} with ${describeDirectory(directory)}`,
     );
     this.#mounted.add(directory);
-    if (formOf(mount) === "required") return;
+    if (formOf(mount) === "required") {
+      this.#checkReadPath(attachment);
+      return;
+    }
     if (formOf(mount) === "claim") this.#checkClaim(attachment);
     this.#checkExclusion(attachment);
     if (!this.#isDesired(request) && this.datasets.abandoned.has(directory)) return;
@@ -191,16 +202,16 @@ export class Oracle implements ClusterObserver {
   tick(): void {
     const { now } = this.#context;
     const { hosts, state } = this.#cluster();
-    const steady = hosts
+    const settled = hosts
       .filter(isReachable)
       .flatMap(({ engine, changedAtMs }) =>
         engine.running.filter(
-          ({ request, startedAtMs, mount }) =>
-            now - Math.max(startedAtMs, changedAtMs) > claimWithinMs &&
-            this.#isDesired(request) &&
-            formOf(mount) !== "required",
+          ({ request, startedAtMs }) =>
+            now - Math.max(startedAtMs, changedAtMs) > claimWithinMs && this.#isDesired(request),
         ),
       );
+    for (const each of settled) if (formOf(each.mount) === "required") this.#trackReadPath(each);
+    const steady = settled.filter(({ mount }) => formOf(mount) !== "required");
     for (const each of steady) if (!this.datasets.all.has(this.#keyOf(each))) this.#track(each);
     if (now - this.#deployedAtMs < claimWithinMs) return;
     for (const [key, { spec }] of state.services) {
@@ -219,6 +230,26 @@ export class Oracle implements ClusterObserver {
   /** Whether the claim that a volume was mounted through still exists. */
   isClaimed(volume: string): boolean {
     return objectsWithUid(this.#cluster().state, this.#claims.get(volume)?.uid ?? "").size > 0;
+  }
+
+  #trackReadPath(attachment: Attachment): void {
+    const { directory } = attachment;
+    const isRecorded =
+      clusterVersionOf(this.#cluster().state) >= readPathsMinVersion &&
+      this.#context.now - this.#upgradedAtMs > claimWithinMs;
+    if (isRecorded && !directory.isDeleted && directory.writes.size > 0)
+      this.#readPaths.add(this.#readKeyOf(attachment));
+  }
+
+  /** Invariant 1: no reader starts on an empty directory in place of one that had files. */
+  #checkReadPath(attachment: Attachment): void {
+    const { request, directory } = attachment;
+    if (directory.writes.size === 0 && this.#readPaths.has(this.#readKeyOf(attachment)))
+      this.#reportViolation(1, `${request.name} reads ${directory.name}, which has lost its files`);
+  }
+
+  #readKeyOf({ request, directory }: Attachment): string {
+    return `${this.#taskOf(request).nodeId}:${directory.source}`;
   }
 
   /** Invariant 1: no claim gets the data of an earlier one. */

@@ -27,6 +27,14 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     replace: "return true;",
   },
   {
+    name: "starts a reader on a path that has lost its files",
+    section: "invariant 1",
+    seeds: 100,
+    file: "features/volumes/read-path-guard.ts",
+    find: "return found.isEmpty === true && found.identity !== copy.identity;",
+    replace: "return false;",
+  },
+  {
     name: "does not tell a new leader which storage is missing",
     section: "liveness",
     seeds: 100,

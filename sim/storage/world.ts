@@ -10,6 +10,7 @@ import {
   fileServerFaults,
   longOutageMs,
   seedExistingData,
+  unmountReadPaths,
   volumeCommands,
 } from "./actions.ts";
 import { runBackupWorld } from "./backups/world.ts";
@@ -67,6 +68,7 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   );
   await context.advance(hasFileServer ? longOutageMs : 25_000);
   context.trace.line(() => "all outages have ENDED");
+  if (unmountReadPaths(scenario)) await context.advance(10_000);
   await recover(scenario);
   runProtectionWorld(context, hasClaims);
   await runBackupWorld(context);

@@ -15,6 +15,7 @@ import {
 import type { AlertReason } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
 import { byCount, toClause, toSentence } from "./grammar.ts";
+import { lostReadPathRemedy, resetVolumeAction } from "./storage-alerts.ts";
 
 /** The alert text for a task failure, usable for any number of tasks. */
 export type FailureDescription = {
@@ -65,8 +66,13 @@ export function describeFailureForAlert(
         ...describeMissingImage(failure.details),
       };
     default:
-      return describeStartFailure(context, failure);
+      return { ...describeStartFailure(context, failure), ...describeLostPath(failure.details) };
   }
+}
+
+function describeLostPath({ lostPath }: FailureDetails): Partial<FailureDescription> {
+  if (lostPath === undefined) return {};
+  return { remedy: toSentence(lostReadPathRemedy), actions: [resetVolumeAction(lostPath)] };
 }
 
 function describeOutOfMemory(

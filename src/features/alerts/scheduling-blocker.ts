@@ -24,7 +24,12 @@ import {
 import { type AlertContext, type EvaluatedService, unreachableSinceMs } from "./context.ts";
 import { termsOf } from "./describe-failure.ts";
 import { byCount, formatShortList } from "./grammar.ts";
-import { adoptVolumeAction, lostDataRemedy, resetVolumeAction } from "./storage-alerts.ts";
+import {
+  adoptVolumeAction,
+  lostDataRemedy,
+  lostReadPathRemedy,
+  resetVolumeAction,
+} from "./storage-alerts.ts";
 
 /** The main reason why a task fits on no node. */
 export type SchedulingBlocker = {
@@ -227,7 +232,7 @@ function adviseOnUnreachable(
 }
 
 function describeStorageBlocker(
-  { observations }: AlertContext,
+  { state, observations }: AlertContext,
   { all }: RejectionSummary,
 ): SchedulingBlocker {
   const blocked = all.find((each) => each.writerNode !== undefined);
@@ -245,8 +250,11 @@ function describeStorageBlocker(
       isTransient: true,
     };
   }
-  if (decision === "lost")
-    return { cause: message, remedy: lostDataRemedy, actions: [resetVolumeAction(volume)] };
+  if (decision === "lost") {
+    const isOnlyRead = !state.storage?.get(volume)?.locations.some(({ lost }) => lost);
+    const remedy = isOnlyRead ? lostReadPathRemedy : lostDataRemedy;
+    return { cause: message, remedy, actions: [resetVolumeAction(volume)] };
+  }
   if (decision === "missing") {
     const remedy = `correct its name, or run \`docker volume create ${volume}\` on the node that should hold it`;
     return { cause: message, remedy };

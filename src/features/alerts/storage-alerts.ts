@@ -11,6 +11,9 @@ import { awaitsFailover } from "./replication-alerts.ts";
 export const lostDataRemedy =
   "import a backup, restore the data and adopt it, or reset the volume to start empty";
 
+export const lostReadPathRemedy =
+  "mount its disk, put the files back, or reset the path to start without them";
+
 export function resetVolumeAction(volume: string, node?: string): SuggestedAction {
   const command = `skein volume reset ${shellQuoteIfNeeded(volume)}`;
   return commandAction(

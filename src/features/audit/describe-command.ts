@@ -199,6 +199,7 @@ function describeClusterCommand(
     case "bind_volume":
     case "claim_storage":
     case "mark_storage":
+    case "mark_read_path":
     case "mark_volume":
     case "create_volume_group":
     case "update_volume_group":

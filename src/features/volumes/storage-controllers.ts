@@ -25,6 +25,7 @@ import {
 } from "../../model/state/index.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { listVolumesToKeep } from "../../model/state/volumes/kept-volumes.ts";
+import { recordReadPaths } from "./read-path-guard.ts";
 import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 
 /** A volume or directory that was created or deleted manually is noticed within this time. */
@@ -56,7 +57,10 @@ export function startStorageControllers(options: Options) {
   const probes = new Cell<readonly StorageProbe[]>([]);
   const common = { resyncMs, retryMaxMs: 10_000, clock, logger };
   const running = new AsyncDisposableStack();
-  const records = onChange(state, () => [state.get().storage, state.get().volumeLocks]);
+  const records = onChange(state, () => {
+    const { storage, readPaths, volumeLocks } = state.get();
+    return [storage, readPaths, volumeLocks];
+  });
   // A new version of a service may follow a `mkdir`, so it refreshes the probes.
   const probeRequests = onChange(state, () => [
     ...listStorageToProbe(state.get()),
@@ -94,7 +98,13 @@ export function startStorageControllers(options: Options) {
       failureMessage: "failed to update storage records",
       watch: [records(), probeRequests(), observed(), isSettled],
       reconcile: async ({ signal }) => {
-        if (isSettled.get()) await guard.reconcile({ signal, allowsCached: true });
+        if (!isSettled.get()) return;
+        const pass = { signal, allowsCached: true };
+        try {
+          await guard.reconcile(pass);
+        } finally {
+          await recordReadPaths(options, pass);
+        }
       },
     }),
   );

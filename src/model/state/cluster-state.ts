@@ -28,7 +28,7 @@ import type { Releases } from "./releases/release-record.ts";
 import type { VolumeGroups } from "./replication/volume-group.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
-import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
+import type { ReadPaths, StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
 
 type NodeShutdown = {
   /** Tasks and primaries move first. Then the rest stops, and the phase stays until the return. */
@@ -248,6 +248,8 @@ export type ClusterState = {
   readonly maxVoters?: number;
   /** Read through `storageOf`. */
   readonly storage?: StorageRecords;
+  /** Read through `listReadCopies`. */
+  readonly readPaths?: ReadPaths;
   /** Only the frozen rules use this, below cluster version 7. It is empty from then on. */
   readonly volumeHomes: ReadonlyMap<string, NodeId>;
   /** Absent if there are none. */

@@ -35,6 +35,7 @@ import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { poolConstraints } from "./pool-constraints.ts";
 import { awaitPreviousWriters } from "./previous-writers.ts";
+import { requireReadFiles, requireReadFilesOn } from "./read-path-constraints.ts";
 import { findStorageSharers, findVolumeSharers } from "./shared-volumes.ts";
 import {
   findPath,
@@ -66,8 +67,12 @@ export function storageConstraints(
     const unusable = storageWithoutClaims(view.storageState, service.spec, template, slot).flatMap(
       (mount) => {
         const location = findLocation(view.state, mount, only);
-        if (location === undefined) return requireExternalVolume(view, service.spec, mount, only);
-        return location.lost ? [recordedConstraint(view, mount, [location])] : [];
+        if (location?.lost) return [recordedConstraint(view, mount, [location])];
+        if (location !== undefined) return [];
+        return [
+          ...requireExternalVolume(view, service.spec, mount, only),
+          ...requireReadFilesOn(view, mount, only),
+        ];
       },
     );
     return [
@@ -222,7 +227,10 @@ function locateMount(
     return [...findVolume(view, replica, mount), ...poolConstraints(view, mount)];
   // On nodes outside a volume's affinity, the path holds other data.
   if (mount.binding?.volume.record.nodes) return [];
-  return findPath(view, replica, { name: mount.name, mount: mount.spec, data: mount });
+  const found = findPath(view, replica, { name: mount.name, mount: mount.spec, data: mount });
+  // Another node may yet report that it has the files.
+  if (found.some(({ wait }) => wait !== undefined)) return found;
+  return [...requireReadFiles(view, replica.spec, mount), ...found];
 }
 
 function recordedConstraint(

@@ -510,6 +510,13 @@ const script: Script = {
     return results.map((result) => ({ name: volume, nodeId: first, result }));
   },
   mark_storage: () => [{ name: volume, nodeId: first, isMissing: true }],
+  mark_read_path: () =>
+    (["present", "missing", "abandoned"] as const).map((status) => ({
+      name: "/srv/media",
+      nodeId: first,
+      status,
+      identity: "1",
+    })),
   reset_storage: () => [{ name: volume, nodes: [first] }],
   adopt_storage: () => [
     { name: volume, nodeId: first },

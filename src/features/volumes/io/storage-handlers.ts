@@ -3,12 +3,13 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
+import { commit } from "../../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { ForbiddenError, type TokenScope } from "../../../api/server/rbac/scope.ts";
-import type { Abortable } from "../../../lib/index.ts";
+import type { Abortable, NodeId } from "../../../lib/index.ts";
 import {
   allStorageMounts,
   type ClusterNode,
@@ -21,6 +22,8 @@ import {
   storageOf,
 } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
+import { listReadCopies } from "../../../model/state/volumes/read-paths.ts";
+import type { ReadCopy } from "../../../model/state/volumes/storage-record.ts";
 import { findNode, listNodeVolumes, type VolumeContext } from "./find-volumes.ts";
 import { listRecords } from "./list-records.ts";
 import { isNodeDown } from "./volume-rpc.ts";
@@ -91,6 +94,17 @@ async function reset(request: RouteRequest<"resetStorage">, context: VolumeConte
   const lost = locations.filter((each) => each.lost !== undefined);
   const unusable =
     lost.length > 0 ? lost : locations.filter(({ nodeId }) => isNodeDown(context, nodeId));
+  const abandoned = await abandonReadCopies(request, context);
+  // What only readers have lost is no reason to give up the data of a writer.
+  const isWriterAffected = unusable.some((each) => node === undefined || isOn(context, each, node));
+  if (abandoned.length > 0 && !isWriterAffected) {
+    const isDown = (id: NodeId) => context.state.get().nodes.has(id) && isNodeDown(context, id);
+    // The last report of a node that is down still lists the files, and would keep readers there.
+    if (locations.length === 0 && abandoned.some(({ nodeId }) => isDown(nodeId)))
+      await commit(context.submit, { kind: "reset_storage", name, nodes: [] }, request);
+    const names = abandoned.map((each) => locationNodeName(context.state.get(), each));
+    return { name, node: names.join(", ") };
+  }
   const chosen = selectLocation(context, {
     name,
     locations,
@@ -108,6 +122,28 @@ async function reset(request: RouteRequest<"resetStorage">, context: VolumeConte
     name,
     node: chosen === undefined ? null : locationNodeName(context.state.get(), chosen),
   };
+}
+
+/** Ends the readers' wait for the files that are lost or unreachable, and returns those. */
+async function abandonReadCopies(request: RouteRequest<"resetStorage">, context: VolumeContext) {
+  const { name, node } = request.body;
+  const state = context.state.get();
+  const copies = listReadCopies(state, name).filter(
+    (each) => node === undefined || isOn(context, each, node),
+  );
+  const lost = copies.filter(({ isMissing, nodeId }) => isMissing || !state.nodes.has(nodeId));
+  const unusable =
+    lost.length > 0 ? lost : copies.filter(({ nodeId }) => isNodeDown(context, nodeId));
+  for (const { nodeId } of unusable) {
+    const command = { kind: "mark_read_path", name, nodeId, status: "abandoned" } as const;
+    await commit(context.submit, command, request);
+  }
+  return unusable;
+}
+
+/** `node` is an id or a name, and may no longer be a member. */
+function isOn({ state }: VolumeContext, place: ReadCopy | StorageLocation, node: string): boolean {
+  return place.nodeId === node || locationNodeName(state.get(), place) === node;
 }
 
 function checkPooledReset(
@@ -174,6 +210,7 @@ async function readLocations(context: VolumeContext, name: string, options: Abor
   const state = context.state.get();
   const record = storageOf(state).get(name);
   if (record !== undefined) return record.locations;
+  if (listReadCopies(state, name).length > 0) return [];
   if (allStorageMounts(state).some((mount) => mount.name === name && mount.kind !== "image"))
     return [];
   throw new ApiError(
@@ -196,9 +233,8 @@ function selectLocation(
   context: VolumeContext,
   { name, locations, given, fallback, flag }: Choice,
 ) {
-  const isGiven = (each: StorageLocation) =>
-    each.nodeId === given || locationNodeName(context.state.get(), each) === given;
-  const candidates = given === undefined ? fallback : locations.filter(isGiven);
+  const candidates =
+    given === undefined ? fallback : locations.filter((each) => isOn(context, each, given));
   if (given !== undefined && candidates.length === 0) {
     const known = nodeNames(context, locations).join(", ") || "no node";
     throw new ApiError(

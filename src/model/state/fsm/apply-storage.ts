@@ -17,6 +17,7 @@ import { completeUpdates, recordRestorePoint } from "../databases/restore-points
 import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
+import { markReadPath } from "../volumes/read-paths.ts";
 import {
   currentUsers,
   describeData,
@@ -51,6 +52,8 @@ export function applyStorage(state: ClusterState, command: StorageCommand): Appl
       return claimStorage(state, command);
     case "mark_storage":
       return markStorage(state, command);
+    case "mark_read_path":
+      return markReadPath(state, command);
     case "record_backup":
       return recordBackup(state, command);
     case "record_restore_point":

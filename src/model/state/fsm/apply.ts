@@ -126,6 +126,7 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return forgetVolume(state, command);
     case "claim_storage":
     case "mark_storage":
+    case "mark_read_path":
     case "reset_storage":
     case "adopt_storage":
     case "record_backup":

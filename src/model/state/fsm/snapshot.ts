@@ -13,7 +13,7 @@ import { objectKey, type StoredObject } from "../objects/stored-object.ts";
 import type { Releases } from "../releases/release-record.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
-import type { StorageRecords } from "../volumes/storage-record.ts";
+import type { ReadPaths, StorageRecords } from "../volumes/storage-record.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import { packChunks, packr } from "./pack-chunks.ts";
 import type { StoredDigest } from "./state-digest.ts";
@@ -49,6 +49,7 @@ type StoredState = {
   /** Absent in snapshots that predate volume tracking. */
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
   readonly storage?: Entries<StorageRecords>;
+  readonly readPaths?: Entries<ReadPaths>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
   readonly restores?: ClusterState["restores"];
   readonly replacedData?: ClusterState["replacedData"];
@@ -126,6 +127,7 @@ function toStoredState(state: ClusterState, digest: StoredDigest | undefined): S
     ...(state.maxVoters === undefined ? {} : { maxVoters: state.maxVoters }),
     volumeHomes: [...state.volumeHomes],
     ...(state.storage && { storage: [...state.storage] }),
+    ...(state.readPaths && { readPaths: [...state.readPaths] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.restores && { restores: state.restores }),
     ...(state.replacedData && { replacedData: state.replacedData }),
@@ -186,6 +188,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.maxVoters === undefined ? {} : { maxVoters: stored.maxVoters }),
     volumeHomes: new Map(stored.volumeHomes ?? []),
     ...(stored.storage && { storage: persistentMap(stored.storage) }),
+    ...(stored.readPaths && { readPaths: persistentMap(stored.readPaths) }),
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
     ...(stored.restores && { restores: stored.restores }),
     ...(stored.replacedData && { replacedData: stored.replacedData }),

@@ -71,6 +71,13 @@ export const storageCommandSchemas = [
     identities: z.array(z.object({ source: name, identity: name })).optional(),
   }),
   z.object({
+    kind: z.literal("mark_read_path"),
+    name,
+    nodeId: nodeIdSchema,
+    status: z.enum(["present", "missing", "abandoned"]),
+    identity: name.optional(),
+  }),
+  z.object({
     kind: z.literal("record_backup"),
     name,
     nodeId: nodeIdSchema,

@@ -21,6 +21,14 @@ export type StorageCommand =
       /** For volumes and paths whose identity is not recorded, as after a move. */
       readonly identities?: readonly { readonly source: string; readonly identity: string }[];
     }
+  /** A node reports whether a read-only host path has its files, or an operator abandons them. */
+  | {
+      readonly kind: "mark_read_path";
+      readonly name: string;
+      readonly nodeId: NodeId;
+      readonly status: "present" | "missing" | "abandoned";
+      readonly identity?: string;
+    }
   /** Sets the status of the off-site backups of a node's data. */
   | {
       readonly kind: "record_backup";

@@ -96,6 +96,14 @@ export type ImageVolume = {
   readonly isDetached?: true;
 };
 
+/** For each host path that services only read, the nodes on which it has had files. */
+export type ReadPaths = ReadonlyMap<string, readonly ReadCopy[]>;
+
+/** Unlike a location, it binds no replica to its node. */
+export type ReadCopy = Pick<StorageLocation, "nodeId" | "nodeName" | "identity"> & {
+  readonly isMissing?: true;
+};
+
 /** The result of a node's check for a volume or host path. */
 export type StorageProbe = {
   readonly name: string;

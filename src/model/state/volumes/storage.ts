@@ -99,7 +99,10 @@ export function sourcesOf(name: string, location: StorageLocation): readonly str
 }
 
 /** The current name of a location's node, or its last one. */
-export function locationNodeName({ nodes }: ClusterState, location: StorageLocation): string {
+export function locationNodeName(
+  { nodes }: ClusterState,
+  location: Pick<StorageLocation, "nodeId" | "nodeName">,
+): string {
   return nodes.get(location.nodeId)?.name ?? location.nodeName;
 }
 
@@ -136,7 +139,11 @@ export function findProbe(report: NodeReport | undefined, name: string) {
 }
 
 /** Says why the data of a lost location cannot be used, as a clause. */
-export function describeLoss(state: ClusterState, name: string, location: StorageLocation): string {
+export function describeLoss(
+  state: ClusterState,
+  name: string,
+  location: Pick<StorageLocation, "nodeId" | "nodeName" | "lost">,
+): string {
   const [data, node] = [describeData(name), locationNodeName(state, location)];
   if (location.lost === "missing") return `${data} has disappeared from ${node}`;
   return location.lost === "restored"
