@@ -124,7 +124,10 @@ export function describeDeletion(view: VolumeView, all: readonly VolumeView[]): 
   const { name, node, role, status, contains = [] } = view;
   if (role === "orphan")
     return `the pool ${name} on ${node}, with the data and all snapshots of ${contains.join(", ") || "its volumes"}`;
-  const data = `the data of volume ${name} on ${node}`;
+  const revisions = view.isForRollback
+    ? `, and the earlier revisions of ${view.services.join(", ")} that mount it`
+    : "";
+  const data = `the data of volume ${name} on ${node}${revisions}`;
   // After a loss, the other copies are kept.
   if (role !== "primary" || status === "lost") return data;
   const standbys = all.flatMap((each) =>

@@ -16,6 +16,7 @@ import {
 } from "../../model/spec/index.ts";
 import { originalSuffix } from "../../model/spec/storage/pool-names.ts";
 import { findVolumeHolder } from "../../model/state/claims/claims.ts";
+import { clusterVersionOf } from "../../model/state/fsm/cluster-version.ts";
 import {
   type ClusterState,
   describeLoss,
@@ -30,6 +31,7 @@ import {
   usesOfVolume,
 } from "../../model/state/index.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
+import { isOnlyForRollback } from "../../model/state/volumes/rollback-volumes.ts";
 import { listStorageNames } from "../../model/state/volumes/volume-uses.ts";
 import { holdsData } from "./storage-guard.ts";
 
@@ -74,6 +76,7 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
     status: isIncomplete ? "incomplete" : lost ? "lost" : usage,
     ...(isLeft && usage === "unused" && !isIncomplete && { wasLeft: true }),
     ...(heldBy && { heldBy }),
+    ...(usage === "kept" && isKeptForRollback(state, node, name) && { isForRollback: true }),
     ...(isStale && { isOutdated: true }),
     ...(isLeft && findSuccessors(state, node, name)),
     ...(lost && { loss: describeLoss(state, storage, { lost: "missing", ...lost }) }),
@@ -164,6 +167,7 @@ function classifyUsage(
   volume: string,
 ): "used" | "kept" | "left" {
   if (findVolumeHolder(state, volume)) return isOutdated(state, node, volume) ? "left" : "used";
+  if (isKeptForRollback(state, node, volume)) return "kept";
   const storage = recordNameOf(state, volume);
   const isNeededAnywhere = usesOfVolume(state, volume).some(
     ({ spec, mount }) => !pinsToNode(mount) || runsPerNode(spec.mode),
@@ -174,6 +178,15 @@ function classifyUsage(
   return isRecorded && storage === volume && !holdsReplicaData(state, volume, node)
     ? "kept"
     : "used";
+}
+
+/** The rules of earlier cluster versions would let a rollback start on the deleted volume. */
+const rollbackVolumesMinVersion = 11;
+
+function isKeptForRollback(state: ClusterState, node: NodeId, volume: string): boolean {
+  if (clusterVersionOf(state) < rollbackVolumesMinVersion) return false;
+  const isRecordedHere = locationsOfVolume(state, volume).some(({ nodeId }) => nodeId === node);
+  return isRecordedHere && isOnlyForRollback(state, volume);
 }
 
 const neededStorage = new WeakMap<ClusterState, Map<NodeId, ReadonlySet<string>>>();

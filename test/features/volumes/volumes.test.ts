@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
+import { describeDeletion } from "../../../src/features/volumes/deletion.ts";
 import { writeArchiveFile } from "../../../src/features/volumes/io/archive-file.ts";
 import { Cell, type Clock, serviceKey, whenCell } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
@@ -227,6 +228,31 @@ t.test("the volume of a scaled-down replica is kept until it is removed", async 
     statuses.toSorted(),
     ["kept", "used"],
     "a service with zero replicas still uses its first volume",
+  );
+});
+
+t.test("the volume of an earlier revision can be removed, which ends that revision", async (t) => {
+  const { a, world, settle, signal } = await createVolumeFixture(t);
+  const request = { ...baseRequest, body: undefined, signal };
+  const remove = () => a.handlers.removeVolume.handle({ ...request, query: { node: "a" } });
+  world.put({
+    mode: { kind: "replicated", replicas: 1 },
+    template: template({ mounts: [mount("new")] }),
+  });
+  settle();
+  await t.rejects(remove(), /is used by shop\/web/, "the update may still fail");
+  world.run(60_000, undefined, 3_000);
+  settle();
+  const { volumes } = await a.handlers.listVolumes.handle({ ...request, params: {} });
+  matchWhole(
+    t,
+    volumes.map((view) => describeDeletion(view, volumes)),
+    [/earlier revisions of shop\/web/],
+  );
+  await remove();
+  t.throws(
+    () => world.submit({ kind: "roll_back_service", service: web, revision: 1, nowMs: world.now }),
+    /has no revision 1/,
   );
 });
 

@@ -12,7 +12,7 @@ export const volumeViewSchema = z.object({
   node: z.string(),
   /**
    * - `used`: by a service or container.
-   * - `kept`: for a replica that was scaled down.
+   * - `kept`: for a replica that was scaled down, or for a rollback.
    * - `left`: its services now use a copy on another node.
    * - `unused`.
    * - `incomplete`: a copy or import is running or was interrupted.
@@ -40,6 +40,8 @@ export const volumeViewSchema = z.object({
   storage: z.string().optional(),
   /** The object that keeps it, whether or not a service mounts it: `claim shop/data`. */
   heldBy: z.string().optional(),
+  /** For `kept`: only earlier revisions mount it, and they end with it. */
+  isForRollback: z.literal(true).optional(),
   /** It holds a synced folder. */
   isSynced: z.literal(true).optional(),
   /** The backing store: `engine`, `server`, `directory`, `memory`, `device`, `plugin`. */

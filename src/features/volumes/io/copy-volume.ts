@@ -271,7 +271,7 @@ function checkTargetFree(
       : "Choose another node, or add one.";
     const use =
       status === "kept"
-        ? "for a replica that was scaled down"
+        ? "for a rollback or a replica that was scaled down"
         : status === "used"
           ? "in use"
           : "on record";

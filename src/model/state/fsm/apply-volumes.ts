@@ -6,7 +6,8 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { withoutDatabaseUse } from "../databases/database-data.ts";
 import { sameValue } from "../same-value.ts";
-import { engineVolumesOf, recordNameOf } from "../volumes/engine-volumes.ts";
+import { engineVolumesOf, locationsOfVolume, recordNameOf } from "../volumes/engine-volumes.ts";
+import { withoutRollbacksTo } from "../volumes/rollback-volumes.ts";
 import { storageOf } from "../volumes/storage.ts";
 import { nextGeneration, relocate, withRecords } from "../volumes/storage-changes.ts";
 import { perNodeSlot } from "../volumes/storage-mounts.ts";
@@ -122,9 +123,11 @@ function recordTransfer(
 }
 
 export function forgetVolume(
-  state: ClusterState,
+  before: ClusterState,
   { volume, nodeId }: CommandOf<"forget_volume">,
 ): ApplyResult {
+  const hadData = locationsOfVolume(before, volume).some((each) => each.nodeId === nodeId);
+  const state = hadData ? withoutRollbacksTo(before, volume) : before;
   const changes = [...storageOf(state)].flatMap(([name, record]) => {
     const locations = record.locations.flatMap((each) =>
       afterDeletion(name, each, { volume, nodeId }),

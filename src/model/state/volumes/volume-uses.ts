@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import { pickEntries } from "../../../lib/persistent-map.ts";
-import { type MountSpec, mountsOf, type ServiceSpec } from "../../spec/index.ts";
+import { type MountSpec, mountsOf, type ServiceSpec, type TaskTemplate } from "../../spec/index.ts";
 import { servicesThatMayBind } from "../claims/claim-mounts.ts";
 import { volumesWithSource } from "../claims/claims.ts";
 import {
@@ -55,12 +55,7 @@ export function usesOfVolume(state: ClusterState, volume: string): readonly Volu
     .flatMap((source) => bySource.get(source) ?? [])
     .map(({ spec }) => serviceKeyOf(spec));
   const direct = pickEntries(state.services, keys).flatMap(([service, { spec, templates }]) => {
-    const mount = [spec.template, ...templates.values()]
-      .flatMap(mountsOf)
-      .find(
-        ({ kind, source = "" }) =>
-          kind === "volume" && mayMatchVolume(expandExceptSlot(source, spec), volume),
-      );
+    const mount = findVolumeMount(spec, [spec.template, ...templates.values()], volume);
     return mount === undefined ? [] : [{ service, spec, mount }];
   });
   const claimed = servicesThatMayBind(state, volume).flatMap(({ spec }) => {
@@ -70,6 +65,19 @@ export function usesOfVolume(state: ClusterState, volume: string): readonly Volu
     return use?.spec ? { service: use.service, spec, mount: use.spec } : [];
   });
   return [...direct, ...claimed];
+}
+
+export function findVolumeMount(
+  spec: ServiceSpec,
+  templates: readonly TaskTemplate[],
+  volume: string,
+) {
+  return templates
+    .flatMap(mountsOf)
+    .find(
+      ({ kind, source = "" }) =>
+        kind === "volume" && mayMatchVolume(expandExceptSlot(source, spec), volume),
+    );
 }
 
 /** How services and persistent volumes define an engine volume. */
