@@ -26,7 +26,13 @@ export const databasePrograms: Readonly<Record<string, readonly string[]>> = {
 
 /** The other files of a package that its programs read. */
 export const databaseFiles: Readonly<Record<string, readonly string[]>> = {
-  "postgresql=18": ["lib/dict_snowball.so", "lib/plpgsql.so", "share"],
+  "postgresql=18": [
+    "lib/citext.so",
+    "lib/dict_snowball.so",
+    "lib/pg_stat_statements.so",
+    "lib/plpgsql.so",
+    "share",
+  ],
 };
 
 /** Each package has its own prefix, because their libraries conflict. */

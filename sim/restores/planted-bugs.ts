@@ -75,4 +75,20 @@ export const plantedRestoreBugs: readonly PlantedStorageBug[] = [
     find: "if (restore.isReverted) next = repeatLostMigrations(next, restore, nowMs);",
     replace: "",
   },
+  {
+    name: "dumps a database whose clients still run",
+    section: "rows",
+    seeds: 100,
+    file: "model/state/backups/restores.ts",
+    find: 'if (phase === "downloading") return [];',
+    replace: 'if (phase === "downloading" || phase === "dumping") return [];',
+  },
+  {
+    name: "lets any deploy change a database during its upgrade",
+    section: "version",
+    seeds: 100,
+    file: "model/state/fsm/apply-restores.ts",
+    find: "command.release?.restore === restore.id",
+    replace: "restore.upgrade !== undefined",
+  },
 ];

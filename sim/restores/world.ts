@@ -19,6 +19,7 @@ import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
 import { Disk } from "./disk.ts";
 import { check, Oracle } from "./oracle.ts";
 import { databaseVolume, db, planRestore } from "./plans.ts";
+import { runUpgradeWorld } from "./upgrade-world.ts";
 
 const migration = serviceKey("shop", "web-pre-start-1");
 const steps = 250;
@@ -276,5 +277,5 @@ volumes: {data: {}, uploads: {}}`);
 
 /** @throws if an invariant is violated. */
 export async function runRestoreWorld(options: StorageRunOptions) {
-  return new RestoreWorld(options).run();
+  return { ...new RestoreWorld(options).run(), ...(await runUpgradeWorld(options)) };
 }

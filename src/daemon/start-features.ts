@@ -202,6 +202,7 @@ function startWorkloadFeatures(
     fillVolume: volumes.fillVolume,
     syncStates: fileSync.store,
     readSecret: (name, options) => secrets.open({ kind: "secret", name }, options),
+    fetchImage: (image, options) => images.fetch(image, options),
     voters: () => context.raft.status.get().voters,
   };
   const backups = context.resources.use(startBackups(backupDeps));

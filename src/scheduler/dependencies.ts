@@ -207,7 +207,8 @@ function checkDependency(
   }
   if (isSwitchedOff(other.spec)) return undefined;
   // A database is healthy before its dump is loaded.
-  const isLoading = findRestoreOfService(draft.view.stateFor(key), key)?.phase === "starting";
+  const restore = findRestoreOfService(draft.view.stateFor(key), key);
+  const isLoading = restore?.phase === "starting" || restore?.upgrade !== undefined;
   if (isLoading && isJobMode(service.spec.mode)) return unmet(": it is being restored");
   const { release, member } = draft.view.membership(key) ?? {};
   // `depends_on` is no part of a template, so it still names what only the newer side has.

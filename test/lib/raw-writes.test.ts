@@ -44,6 +44,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
     "cgroup files, and a list of them that a reboot ends",
   ],
   "src/features/backups/io/fill-volumes.ts": [1, "a download that is repeated after a crash"],
+  "src/features/backups/io/upgrade/upgrade-steps.ts": [1, "builds inside createAtomic"],
   "src/features/backups/io/read-data.ts": [1, "a scratch file for restic"],
   "src/features/backups/io/restore-room.ts": [1, "a probe that renames no file"],
   "src/features/backups/io/restore-path.ts": [5, "syncs the file system before and after renaming"],

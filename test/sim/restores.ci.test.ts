@@ -17,6 +17,7 @@ t.test(
     );
     for (const event of [
       ...["finished", "taken over", "undone", "aborted"].map((what) => `restores ${what}`),
+      ...["finished", "taken over", "aborted"].map((what) => `upgrades ${what}`),
       "deploys during a download",
       "replaced data deleted",
     ])

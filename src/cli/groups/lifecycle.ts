@@ -53,6 +53,7 @@ function addUp(program: Command): void {
       .option("--no-deps", "do not deploy or wait for the dependencies of the named services")
       .option("--scale <SERVICE=N>", "override the number of replicas in the file", collect)
       .option("--force-recreate", "replace containers even if nothing has changed")
+      .option("--upgrade-postgres <SERVICE>", "first load its data into its new major version")
       .option(...removeOrphans)
       .option("--with-registry-auth", "accepted as in Swarm; this is the default")
       .option(...noRegistryAuthFlag)

@@ -4,7 +4,8 @@ import type { RestoreStep } from "../../api/contract/storage/database-restores.t
 import type { Restore, RestoredData } from "../../model/state/backups/restore-record.ts";
 
 /** What to do after a restore has failed in its present phase, and was undone. */
-export function describeAlternative({ phase, undoes }: Restore): string {
+export function describeAlternative({ phase, undoes, upgrade }: Restore): string {
+  if (upgrade) return "Correct that, and repeat the command.";
   if (undoes !== undefined) return "The replaced data is still kept.";
   if (phase === "saving")
     return "Correct the backups, or free some space and leave out --delete-first.";
@@ -12,7 +13,8 @@ export function describeAlternative({ phase, undoes }: Restore): string {
 }
 
 /** A backup of the present data follows an undone restore, and would then be the newest. */
-export function describeRepetition({ undoes, data }: Restore): string {
+export function describeRepetition({ undoes, data, upgrade }: Restore): string {
+  if (upgrade) return "To upgrade it, repeat the command.";
   const id = undoes ?? data[0]?.id;
   return `To restore it, repeat the command with --snapshot ${id}.`;
 }
@@ -27,6 +29,11 @@ export function describeStep(step: RestoreStep, { volume, service }: RestoredDat
     load: `loading the dump of ${volume}`,
     revert: `putting ${volume} back`,
     discard: `cleaning up beside ${volume}`,
+    inspect: `checking ${service}, and fetching its new image`,
+    dump: `dumping ${service}`,
+    configure: `carrying the settings of ${service} over`,
+    compare: `comparing ${service} with its old version`,
+    admit: `letting clients into ${service}`,
   };
   return activities[step];
 }

@@ -4,7 +4,7 @@ import { hasReason } from "../../api/contract/problem.ts";
 import type { RouteInput } from "../../api/contract/routes.ts";
 import type { RestoreStep } from "../../api/contract/storage/database-restores.ts";
 import type { BackupSource } from "../../api/contract/storage/volume-backups.ts";
-import { codeOf, messageOf, splitServiceKey } from "../../lib/index.ts";
+import { assert, codeOf, messageOf, splitServiceKey } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { formatDuration } from "../../lib/units.ts";
 import type {
@@ -13,9 +13,10 @@ import type {
   RestorePhase,
 } from "../../model/state/backups/restore-record.ts";
 import {
+  describeRestore,
   describeUnfinishedRestore,
   hasBegun,
-  nameOfRestore,
+  listHeldServices,
   volumeOfRestore,
 } from "../../model/state/backups/restores.ts";
 import type { RolloutContext } from "../rollout/context.ts";
@@ -25,12 +26,15 @@ import { waitUntilStopped } from "../rollout/wait-until-gone.ts";
 import { describeAlternative, describeRepetition, describeStep } from "./describe-progress.ts";
 import { awaitOperations, isSnapshot, listPools, restorePool } from "./restore-pools.ts";
 import { savePresentData } from "./save-present-data.ts";
+import { runUpgradePhases } from "./upgrade-phases.ts";
 import { withProgress } from "./volume-progress.ts";
 
 type Options = {
   readonly source: BackupSource;
   /** Does not wait for the database, unless a dump or a migration needs it. */
   readonly detach?: boolean | undefined;
+  /** For an upgrade: gives the stopped database its new spec. */
+  readonly deploy?: () => Promise<void>;
 };
 
 type Results = Pick<RouteInput<"advanceRestore">["body"], "kept" | "saved">;
@@ -62,7 +66,7 @@ export class RestoreRun {
    * @throws ClientError if it has failed and was undone, or if it is unfinished.
    */
   async finish(): Promise<Restore> {
-    const undone = `The restore of ${nameOfRestore(this.#restore)} was undone, and the data is as it was before.`;
+    const undone = `${describeRestore(this.#restore)} was undone, and the data is as it was before.`;
     if (this.#restore.isReverted) {
       await this.abort();
       throw new ClientError("failed", `${undone} ${describeRepetition(this.#restore)}`);
@@ -95,7 +99,7 @@ export class RestoreRun {
   async abort(): Promise<void> {
     const { phase, isReverted } = this.#restore;
     if (phase === "ending" && !isReverted) {
-      const problem = `The restore of ${nameOfRestore(this.#restore)} has succeeded, and can no longer be aborted.`;
+      const problem = `${describeRestore(this.#restore)} has succeeded, and can no longer be aborted.`;
       throw new ClientError("conflict", `${problem} To start its clients, leave out --abort.`);
     }
     try {
@@ -124,6 +128,7 @@ export class RestoreRun {
     const { phase, data } = this.#restore;
     const hasDump = data.some(({ dump }) => dump);
     if (phase === "ending") return;
+    if (this.#restore.upgrade) return await this.#upgrade();
     if (phase === "downloading")
       await this.#runStep("download", (each) => !isSnapshot(each) && !!each.hadData);
     if (this.#restore.deletesFirst && (phase === "downloading" || phase === "saving")) {
@@ -144,12 +149,23 @@ export class RestoreRun {
     await this.#migrate(listLater());
   }
 
+  async #upgrade(): Promise<void> {
+    const { deploy } = this.#options;
+    assert(deploy, "only `up` continues an upgrade");
+    await runUpgradePhases(this.#restore.phase, {
+      enter: (phase) => (phase === "starting" ? this.#advance(phase) : this.#stop(phase)),
+      runStep: (step) => this.#runStep(step),
+      keepPools: () => this.#keepPools(),
+      deploy,
+      awaitDatabases: () => this.#awaitDatabases(),
+    });
+  }
+
   async #replace(): Promise<void> {
     await this.#stop("replacing");
-    for (const { volume, group, keptSnapshot, repository, id } of listPools(this.#restore)) {
-      if (group !== undefined && keptSnapshot === undefined) await this.#keepPool(volume, group);
+    await this.#keepPools();
+    for (const { volume, repository, id } of listPools(this.#restore))
       if (repository === undefined) await restorePool(this.#context, volume, id);
-    }
     await this.#runStep("replace", (data) => !isSnapshot(data));
     await awaitOperations(this.#context, this.#restore);
     await this.#runStep("prepare", ({ dump }) => dump !== undefined);
@@ -175,6 +191,8 @@ export class RestoreRun {
       note(`warning: the files that the restore has kept were not deleted: ${messageOf(error)}\n`);
     };
     if (this.#restore.phase !== "downloading") await this.#advance("ending");
+    const { upgrade, phase } = this.#restore;
+    if (upgrade && phase === "ending" && !this.#restore.isReverted) await this.#runStep("admit");
     await this.#runStep("discard").catch(warn);
     const { keepMs, isReverted } = this.#restore;
     const staysKept = keepMs !== undefined && !isReverted;
@@ -185,11 +203,11 @@ export class RestoreRun {
     await this.#advance(undefined);
   }
 
-  async #stop(phase: "saving" | "replacing" | "reverting"): Promise<void> {
+  async #stop(phase: "saving" | "dumping" | "replacing" | "reverting"): Promise<void> {
     const isStopped = this.#restore.phase === "replacing" && this.#restore.deletesFirst;
-    const { databases, clients } = await this.#advance(phase);
+    const held = listHeldServices(await this.#advance(phase));
     if (phase === "reverting") this.#context.note("undoing the restore\n");
-    const keys = [...clients, ...databases].map(({ key }) => key);
+    const keys = held.map(({ key }) => key);
     if (keys.length > 0 && !isStopped) this.#context.note(`stopping ${keys.join(", ")}\n`);
     const quiet = { ...this.#context, note: () => undefined };
     for (const { namespace, name } of keys.map(splitServiceKey))
@@ -242,10 +260,13 @@ export class RestoreRun {
     }
   }
 
-  async #keepPool(volume: string, group: string): Promise<void> {
+  async #keepPools(): Promise<void> {
     const { client, signal } = this.#context;
-    const { id } = await client.call("takeSnapshot", { params: { volume }, signal });
-    await this.#advance("replacing", { kept: { group, snapshot: id } });
+    for (const { volume, group, keptSnapshot } of listPools(this.#restore)) {
+      if (group === undefined || keptSnapshot !== undefined) continue;
+      const { id } = await client.call("takeSnapshot", { params: { volume }, signal });
+      await this.#advance("replacing", { kept: { group, snapshot: id } });
+    }
   }
 
   async #runStep(step: RestoreStep, applies = (_data: RestoredData) => true): Promise<void> {

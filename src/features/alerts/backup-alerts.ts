@@ -13,9 +13,10 @@ import type { Restore } from "../../model/state/backups/restore-record.ts";
 import { hasUnloadedDump } from "../../model/state/backups/restored-dump.ts";
 import {
   continueRestoreCommand,
+  describeRestore,
   listBegunRestores,
   listHeldServices,
-  nameOfRestore,
+  resumeCommand,
   volumeOfRestore,
 } from "../../model/state/backups/restores.ts";
 import { recentDrop, sizeAfterDrop } from "../../model/state/backups/size-drop.ts";
@@ -66,10 +67,10 @@ function toRestoreAlert(restore: Restore): AlertCandidate {
   return {
     ...volumeWarning({ name, namespace }, "restore_unfinished"),
     delayMs: restoreGraceMs,
-    cause: `The restore of ${nameOfRestore(restore)} has not finished, so its backups wait${held.length > 0 ? `, and these services are stopped: ${held.join(", ")}` : ""}.`,
+    cause: `${describeRestore(restore)} has not finished, so its backups wait${held.length > 0 ? `, and these services are stopped: ${held.join(", ")}` : ""}.`,
     remedy: "If its command was interrupted, continue the restore, or undo it.",
     actions: [
-      commandAction("Continue", command, name),
+      commandAction("Continue", resumeCommand(restore), name),
       commandAction("Undo", `${command} --abort`, name),
     ],
   };

@@ -45,6 +45,11 @@ export type DatabaseImage = {
   readonly environment?: Readonly<Record<string, string>> | undefined;
 };
 
+type Container = Pick<
+  TaskTemplate,
+  "image" | "environment" | "variables" | "entrypoint" | "command"
+>;
+
 /** The container that runs a template's database. */
 export function findDatabaseContainer(template: TaskTemplate): TaskTemplate | undefined {
   const servers = containersOf(template).filter(
@@ -124,7 +129,7 @@ export function upgradesFiles({ image, environment }: DatabaseImage): boolean {
  * The data directory that a spec gives its database. A pod's may refer to values that only its
  * start resolves, and then has a `$`.
  */
-export function findDeclaredDataPath(container: TaskTemplate): string | undefined {
+export function findDeclaredDataPath(container: Container): string | undefined {
   const { image, environment, variables = [], entrypoint = [], command = [] } = container;
   const words = [...entrypoint, ...command].join(" ");
   const option = /--(?:datadir|dbpath)[= ]["']?([^\s"']+)/.exec(words)?.[1];
@@ -137,7 +142,7 @@ export function findDeclaredDataPath(container: TaskTemplate): string | undefine
 
 /** The directory of a database's files in its container. Undefined if it is not known. */
 export function findDataPath(
-  container: TaskTemplate,
+  container: Container,
   imageEnvironment: DatabaseImage["environment"] = {},
 ): string | undefined {
   const path = findDeclaredDataPath(container) ?? imageEnvironment["PGDATA"];

@@ -127,6 +127,7 @@ function readRecipe(image: string): Recipe {
   const label = /^LABEL conda="(.+)"$/m.exec(dockerfile)?.[1];
   const conda = label?.replace("VERSION", version).split(" ") ?? [];
   hash.update(conda.flatMap((name) => databasePrograms[name] ?? []).join());
+  hash.update(conda.flatMap((name) => databaseFiles[name] ?? []).join());
   return { parent, packages, conda, digest: hash.update(version).digest("hex") };
 }
 

@@ -1,5 +1,4 @@
-// Updates a real PostgreSQL: a failing image and its undoing, and the runbooks of
-// docs/how-to/update-a-service.md.
+// Updates a real PostgreSQL: a failing image and its undoing.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -7,9 +6,6 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { databasesUnavailable } from "../../../scripts/databases.ts";
 import { isInstalled } from "../../../scripts/test-tools.ts";
-import { findTranscriptRunBy } from "../../printed/transcripts/find.ts";
-import { checkTranscript } from "../../printed/transcripts/report.ts";
-import { runTranscript } from "../../printed/transcripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { GuideHosts, postgresImage } from "../guide-hosts.ts";
 import { buildImage } from "../images/build.ts";
@@ -72,7 +68,7 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
   await t.test("a new major version is refused, also under a tag without one", async (t) => {
     const started = await sql("select pg_postmaster_start_time()");
     for (const tag of ["18", "latest"]) {
-      const output = /has PostgreSQL 18, but .* are of version 15.*"Upgrade PostgreSQL"/;
+      const output = /has PostgreSQL 18, but .* are of version 15.*--upgrade-postgres db/;
       t.match(await cluster.type(`TAG=${tag} skein up`, {}), { status: 1, output });
     }
     t.equal(await sql("select pg_postmaster_start_time()"), started, "it was never stopped");
@@ -105,20 +101,5 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
     writeFileSync(join(folder, "compose.yaml"), pooled);
     await cluster.must("skein up");
     await failAndUndo(t, "snapshot");
-  });
-
-  await t.test("the runbooks work as printed", async (t) => {
-    const logIn = (password: string) =>
-      `skein exec shop/web sh -c 'PGPASSWORD=${password} psql -h db -U shop -c "table orders"'`;
-    const transcript = findTranscriptRunBy(import.meta.filename, "docs/how-to/update-a-service.md");
-    const results = await runTranscript(transcript.blocks, {
-      type: cluster.type,
-      context: undefined,
-      repeatReadOnlyMs: 30_000,
-    });
-    checkTranscript(t, transcript, results);
-    t.match(await sql("show server_version"), /^18\./);
-    t.match(await cluster.must(logIn("$(cat /run/secrets/db_password)")), /teapot/);
-    t.match((await cluster.type(logIn("first"), {})).output, /authentication failed/);
   });
 });

@@ -10,7 +10,7 @@ export const pages: readonly PageSetup[] = [
   {
     page: "docs/how-to/update-a-service.md",
     sections: ["Upgrade PostgreSQL", "Rotate a database's password"],
-    runBy: "test/e2e/storage/database-update.long.test.ts",
+    runBy: "test/e2e/storage/databases/postgres-upgrade.long.test.ts",
   },
   { page: "docs/how-to/run-jobs.md", ...oneEngine },
   { page: "docs/how-to/secrets-and-files.md", ...oneEngine },

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { restorePhaseSchema, restoreSchema } from "../../../model/state/backups/restore-record.ts";
 import type { RouteContracts } from "../route-contract.ts";
+import { requestedServiceSchema } from "../workloads/services.ts";
 import {
   backupSourceSchema,
   backupStepSchema,
@@ -17,6 +18,12 @@ import {
  * - `probe` waits until the database accepts connections.
  * - `load` loads the dump.
  * - `revert` puts the kept files back, and `discard` deletes what is no longer needed.
+ *
+ * An upgrade has further steps:
+ * - `inspect` checks the old server, the room and the new image.
+ * - `dump` keeps clients out, and saves the dump, the settings and what to compare.
+ * - `configure` gives the new server the settings, and `compare` checks what it has loaded.
+ * - `admit` lets clients in.
  */
 export const restoreStepSchema = z.enum([
   "download",
@@ -26,6 +33,11 @@ export const restoreStepSchema = z.enum([
   "load",
   "revert",
   "discard",
+  "inspect",
+  "dump",
+  "configure",
+  "compare",
+  "admit",
 ]);
 
 const params = z.object({ volume: dataName });
@@ -66,6 +78,8 @@ export const routes = {
       replaceRecorded: flag,
       /** Backs up the present data and deletes it, instead of keeping it beside the download. */
       deleteFirst: flag,
+      /** Upgrades the PostgreSQL that the path names to the major version of this spec. */
+      upgrade: requestedServiceSchema.optional(),
       /** Begins no new restore. */
       onlyContinue: flag,
       dryRun: flag,

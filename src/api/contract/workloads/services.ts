@@ -197,6 +197,11 @@ export const routes = {
        * daemon of 0.6 ignores this, while it would refuse an unknown field of the body.
        */
       rerun: z.enum(["finished", "outdated"]).optional(),
+      /** The id of the restore that has stopped a database for this change. */
+      restore: z
+        .string()
+        .regex(/^\w{1,32}$/)
+        .optional(),
     }),
     body: z.strictObject({
       services: z.array(requestedServiceSchema).max(1_000),

@@ -42,6 +42,7 @@ const composeOnlyFlags = [
   "addNode",
   "load",
   "forceRecreate",
+  "upgradePostgres",
   "removeOrphans",
   "takeOver",
   "shareStorage",

@@ -42,6 +42,7 @@ type UpOptions = ManifestFlags &
     readonly deps?: boolean;
     readonly scale?: readonly string[];
     readonly forceRecreate?: boolean;
+    readonly upgradePostgres?: string;
     readonly dryRun?: boolean;
   };
 
@@ -82,7 +83,7 @@ export async function up(
       namespace,
       chosen,
     );
-  const { applied, removed, replacesSecrets, preparedAtMs } = await deploy(session, manifest, {
+  const preparation = {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,
     registryAuth: options.registryAuth,
@@ -90,14 +91,22 @@ export async function up(
     build: options.build,
     pull: options.pull,
     revertSecrets: options.revertSecrets,
+    inPlace: options.inPlace,
+    sync: options.sync,
+  };
+  if (options.upgradePostgres !== undefined) {
+    const { upgradePostgres } = await import("./upgrade-postgres.ts");
+    const { upgradePostgres: name, yes } = options;
+    await upgradePostgres(session, manifest, { ...preparation, name, yes });
+  }
+  const { applied, removed, replacesSecrets, preparedAtMs } = await deploy(session, manifest, {
+    ...preparation,
     only: names.length === 0 ? undefined : chosen,
     queue: options.queue,
     recreate: options.forceRecreate ? named.map(({ name }) => name) : [],
     removeOrphans,
     takeOver: options.takeOver,
     shareStorage: options.shareStorage,
-    inPlace: options.inPlace,
-    sync: options.sync,
     confirmStop: async (preview, areAllReplaced) => {
       // A routine --yes must not stop the containers of another project.
       if (options.yes) return areAllReplaced;

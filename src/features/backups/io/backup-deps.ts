@@ -1,3 +1,4 @@
+import type { LocalImageInfo } from "../../../agent/runtime/image-store.ts";
 import type { BackupStep } from "../../../api/contract/storage/volume-backups.ts";
 import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable, NodeId } from "../../../lib/index.ts";
@@ -19,6 +20,14 @@ export type BackupDeps = VolumeContext & {
   /** Absent on a node without a container engine. */
   readonly syncStates?: SyncStates | undefined;
   readonly readSecret: (name: string, options: Abortable) => Promise<Uint8Array>;
+  /** Gets an image that no service has yet onto this node. It is pinned as in a deploy. */
+  readonly fetchImage?: (
+    image: string,
+    options: Abortable & { readonly namespace: string } & Record<
+        "policy" | "running",
+        string | undefined
+      >,
+  ) => Promise<LocalImageInfo | undefined>;
   /** The nodes that can decrypt every secret. */
   readonly voters: () => readonly NodeId[];
 };

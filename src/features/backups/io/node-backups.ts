@@ -20,6 +20,7 @@ import type { RestoreRequest } from "./download.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
 import { restoreVolume } from "./restore-volume.ts";
 import { stagingPath } from "./snapshot-layout.ts";
+import { deleteAbandonedDumps } from "./upgrade/abandoned-dumps.ts";
 
 export type ListRequest = {
   readonly volume: string;
@@ -46,6 +47,9 @@ export class NodeBackups {
           { error: messageOf(error) },
           "cannot delete the files of an interrupted restore",
         ),
+    );
+    deleteAbandonedDumps(deps).catch((error: unknown) =>
+      deps.logger.warn({ error: messageOf(error) }, "cannot delete the dump of an upgrade"),
     );
     const memory = { turns: new BackupTurns(this.#cleaned), links: new Map() };
     this.#coordinator = { deps, memory, requestBackup };

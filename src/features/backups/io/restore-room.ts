@@ -130,7 +130,12 @@ export async function isLowOnSpace(path: string): Promise<boolean> {
   return free < reserve;
 }
 
-async function requireSpace({ local }: BackupDeps, directory: string, bytes: number, offer = "") {
+export async function requireSpace(
+  { local }: BackupDeps,
+  directory: string,
+  bytes: number,
+  offer = "",
+) {
   const { free, reserve } = await readSpace(directory);
   if (free >= bytes + reserve) return;
   const amount = bytes > 0 ? formatBytes(bytes) : "more";

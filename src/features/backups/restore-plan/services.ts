@@ -81,7 +81,9 @@ export function replanServices(
   const known = new Set([...restore.databases, ...restore.clients].map(({ key }) => key));
   const selectNew = (services: readonly Service[]) =>
     services.map(toHeld).filter(({ key }) => !known.has(key));
-  const period = { sinceMs: timeOfData(restore.data), users, planned: restore.migrations };
+  // The dump of an upgrade has the work of every migration.
+  const sinceMs = restore.upgrade ? Infinity : timeOfData(restore.data);
+  const period = { sinceMs, users, planned: restore.migrations };
   return {
     ...restore,
     databases: [...restore.databases, ...selectNew(partners)],

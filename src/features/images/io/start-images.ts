@@ -10,7 +10,7 @@ import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { findContainersWith } from "../image-uses.ts";
-import type { PinImage } from "../pin-images.ts";
+import type { PinImage, PinOptions } from "../pin-images.ts";
 import type { FindPlatformImages } from "../resolve-platforms.ts";
 import type { ImageDeps, Registries } from "./image-deps.ts";
 import { ImageFetcher } from "./image-fetcher.ts";
@@ -63,6 +63,11 @@ export function startImages(context: NodeContext, registries: Registries) {
     const isForThisNode = (await fetcher.selectVariant(image, containers, options)) === image;
     if (isForThisNode) await fetcher.ensure(image, options);
   };
+  const fetch = async (image: string, options: Omit<PinOptions, "isDryRun">) => {
+    const pinned = isPinned(image) ? image : await pin(image, { ...options, isDryRun: false });
+    await ensure(pinned ?? image, options);
+    return await deps.localImages.find(pinned ?? image, options);
+  };
   const exportImage = async (image: string, options: Abortable) =>
     await (await import("./export-image.ts")).exportImage(deps, image, options);
   return {
@@ -74,6 +79,7 @@ export function startImages(context: NodeContext, registries: Registries) {
     readUser: createImageUserReader(deps),
     prestart,
     ensure,
+    fetch,
     find: (image: string, options: Abortable) => deps.localImages.find(image, options),
     warnings,
     handlers: bindHandlers(imageHandlers, deps),

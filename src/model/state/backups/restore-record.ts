@@ -11,6 +11,7 @@ const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).re
 /**
  * - `downloading`: the restore has not begun, since nothing is stopped or changed yet.
  * - `saving`: the services are stopped, and the data that is deleted first is backed up.
+ * - `dumping`: the clients are stopped, and the database of an upgrade still runs.
  * - `replacing`, `reverting`: the database and its clients are stopped, and its files change.
  * - `starting`: the database starts, and loads its dump.
  * - `migrating`: the migrations run again.
@@ -19,6 +20,7 @@ const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).re
 export const restorePhaseSchema = z.enum([
   "downloading",
   "saving",
+  "dumping",
   "replacing",
   "starting",
   "migrating",
@@ -91,6 +93,16 @@ export const restoreSchema = z.object({
   keepMs: z.number().positive().optional(),
   /** It backs up the present data and deletes it before the download, since both do not fit. */
   deletesFirst: flag,
+  /** It loads a dump of the first of `databases` into a later major version of PostgreSQL. */
+  upgrade: z
+    .object({
+      /** Where the new spec mounts the volume, and the data directory if it names one. */
+      target: name,
+      path: name.optional(),
+      pullPolicy: name.optional(),
+      hasBackups: flag,
+    })
+    .optional(),
   /** When it stopped the services. Set by `apply`. */
   begunAtMs: z.number().optional(),
   /** The volume that the command has named comes first. */

@@ -1,6 +1,6 @@
 // Finds the unfinished restores, and the services that they keep stopped.
 
-import type { ServiceKey } from "../../../lib/index.ts";
+import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
 import type { Restore, RestoredData } from "./restore-record.ts";
 
@@ -86,8 +86,29 @@ export function continueRestoreCommand(restore: Restore): string {
   return `skein volume restore ${shellQuoteIfNeeded(volumeOfRestore(restore))}`;
 }
 
+export function upgradeCommand(service: ServiceKey): string {
+  return `skein up --upgrade-postgres ${splitServiceKey(service).name}`;
+}
+
+/** The service whose major version a restore changes. */
+export function findUpgraded({ upgrade, data }: Restore): ServiceKey | undefined {
+  return upgrade && data[0]?.service;
+}
+
+/** Begins a sentence. */
+export function describeRestore(restore: Restore): string {
+  const upgraded = findUpgraded(restore);
+  return upgraded ? `The upgrade of ${upgraded}` : `The restore of ${nameOfRestore(restore)}`;
+}
+
+/** Only the Compose file has the spec that an upgrade needs. */
+export function resumeCommand(restore: Restore): string {
+  const upgraded = findUpgraded(restore);
+  return upgraded ? upgradeCommand(upgraded) : continueRestoreCommand(restore);
+}
+
 /** Sentences for whatever an unfinished restore prevents. */
 export function describeUnfinishedRestore(restore: Restore): string {
   const command = continueRestoreCommand(restore);
-  return `The restore of ${nameOfRestore(restore)} has not finished. If it was interrupted, continue it with \`${command}\`, or undo it with \`${command} --abort\`.`;
+  return `${describeRestore(restore)} has not finished. If it was interrupted, continue it with \`${resumeCommand(restore)}\`, or undo it with \`${command} --abort\`.`;
 }

@@ -96,6 +96,10 @@ function repeatLostMigrations(state: ClusterState, restore: Restore, nowMs: numb
 function isStale(before: Restore | undefined, proposed: Restore): boolean {
   if (before === undefined) return hasBegun(proposed);
   if (before.attempt > proposed.attempt) return true;
+  // A second dump would be of the new files, and take the place of the first.
+  const isPastDump = hasBegun(before) && before.phase !== "dumping";
+  if (proposed.phase === "dumping" && isPastDump && before.attempt === proposed.attempt)
+    return true;
   return hasBegun(before) && !hasBegun(proposed);
 }
 
@@ -122,6 +126,8 @@ export function reconcileRestores(
   applied: ApplyResult,
 ): ApplyResult {
   const { restores } = applied.state;
+  if (isLateDeploy(before, command))
+    return rejected({ ...before, index: applied.state.index }, "stale", takenOver);
   if (restores === undefined || applied.outcome.kind === "rejected") return applied;
   const refusing = listBegunRestores(applied.state).find((restore) =>
     isRefused(restore, command, before, applied.state),
@@ -141,6 +147,14 @@ export function reconcileRestores(
     if (isDeleted) state = endRestore(state, restore);
   }
   return { ...applied, state };
+}
+
+/** The deploy of an upgrade that has ended would stop the database, and give it the wrong image. */
+function isLateDeploy({ restores = [] }: ClusterState, command: Command): boolean {
+  if (command.kind !== "put_services") return false;
+  const { restore, source } = command.release ?? {};
+  if (restore === undefined || source !== undefined) return false;
+  return command.specs.some(isHalted) && !restores.some(({ id }) => id === restore);
 }
 
 function hasLocation(state: ClusterState, { data }: Restore): boolean {
@@ -177,7 +191,8 @@ function isRefused(restore: Restore, command: Command, before: ClusterState, aft
       if (command.rerun?.includes(key)) return true;
       return spec !== undefined && !runsOncePerRevision(spec) && !isHalted(spec);
     });
-    return updatesDatabase || (startsHeld && !command.onlyNew);
+    const isOwn = command.release?.restore === restore.id && restore.phase === "replacing";
+    return (updatesDatabase && !isOwn) || (startsHeld && !command.onlyNew);
   }
   const isStart =
     (command.kind === "steer_service" && command.action === "start") ||

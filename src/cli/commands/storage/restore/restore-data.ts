@@ -7,7 +7,11 @@ import type { RestoreDatabase } from "../../../../client/backup/rebuild/restore-
 import { RestoreRun } from "../../../../client/restore/restore-run.ts";
 import { assert } from "../../../../lib/index.ts";
 import type { Restore } from "../../../../model/state/backups/restore-record.ts";
-import { hasBegun, nameOfRestore } from "../../../../model/state/backups/restores.ts";
+import {
+  describeUnfinishedRestore,
+  hasBegun,
+  nameOfRestore,
+} from "../../../../model/state/backups/restores.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
@@ -55,6 +59,7 @@ export async function restoreData(
   const plan = await requestPlan(session, volume, { ...body, dryRun: true });
   const [named] = plan.restore?.data ?? [];
   if (plan.restore === null || named === undefined) return false;
+  if (plan.restore.upgrade) throw new CliError("conflict", describeUnfinishedRestore(plan.restore));
   for (const warning of plan.warnings) session.note(`warning: ${warning}\n`);
   // A daemon of 0.6 also offers to continue a download, which this user has not confirmed.
   const isContinued = plan.isContinued && hasBegun(plan.restore);

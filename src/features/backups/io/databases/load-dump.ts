@@ -62,26 +62,24 @@ export async function prepareDump(deps: BackupDeps, subject: Subject, options: A
   const own = restore.data.filter(
     ({ service, slot }) => service === data.service && slot === data.slot,
   );
-  const tests = markers[dump.type].flatMap((name) => ["-o", "-name", name]).slice(1);
   for (const sibling of own) {
     for (const { path: top } of await listRoots(deps, sibling, options)) {
-      const search = [
-        "find",
-        "-H",
-        top,
-        "-maxdepth",
-        `${maxMarkerDepth}`,
-        "(",
-        ...tests,
-        ")",
-        "-printf",
-        "%h\\0",
-      ];
-      const found = (await runProgram(search, options)).split("\0").filter(Boolean);
-      for (const directory of selectOutermost(found)) await emptyDirectory(directory, options);
+      for (const directory of await findDataDirectories(top, dump.type, options))
+        await emptyDirectory(directory, options);
       await runProgram(["sync", "-f", top], options);
     }
   }
+}
+
+export async function findDataDirectories(
+  top: string,
+  type: keyof typeof markers,
+  options: Abortable,
+) {
+  const tests = markers[type].flatMap((name) => ["-o", "-name", name]).slice(1);
+  const search = ["find", "-H", top, "-maxdepth", `${maxMarkerDepth}`, "(", ...tests, ")"];
+  const found = await runProgram([...search, "-printf", "%h\\0"], options);
+  return selectOutermost(found.split("\0").filter(Boolean));
 }
 
 function describeMissingDump({ id, dump }: Subject["data"]): BackupError {
@@ -236,7 +234,7 @@ function findTask({ state, observations, self }: BackupDeps, { data }: Subject) 
 }
 
 /** @throws BackupError if the task keeps failing. */
-async function findContainer(deps: BackupDeps, subject: Subject, options: Abortable) {
+export async function findContainer(deps: BackupDeps, subject: Subject, options: Abortable) {
   const { service, dump } = subject.data;
   const state = deps.state.get();
   const { task, status } = findTask(deps, subject);

@@ -13,6 +13,7 @@ import type { BackupDeps } from "../backup-deps.ts";
 import { resolveHostPath } from "../host-paths.ts";
 import type { RepositoryAccess } from "../open-repository.ts";
 import { stagingPath } from "../snapshot-layout.ts";
+import { upgradesPath } from "../upgrade/abandoned-dumps.ts";
 
 export type Subject = { readonly restore: Restore; readonly data: RestoredData };
 
@@ -62,7 +63,7 @@ export function deletionMarkOf({ path }: Root, restore: Restore): string {
   return besideRoot(path, restore, "deleted");
 }
 
-/** A place for files that a repeated step can make again. */
+/** A place for the files that a restore needs only until it ends. */
 export async function findScratchPath(
   deps: BackupDeps,
   { restore, data }: Subject,
@@ -71,8 +72,9 @@ export async function findScratchPath(
 ): Promise<string> {
   const [root] = data.volume.startsWith("/") ? await listRoots(deps, data, options) : [];
   if (root !== undefined) return besideRoot(root.path, restore, purpose);
-  createDirectorySync(stagingPath(deps));
-  return join(stagingPath(deps), `${purpose}-${restore.id}-${hash("sha256", data.volume)}`);
+  const directory = restore.upgrade ? upgradesPath(deps) : stagingPath(deps);
+  createDirectorySync(directory);
+  return join(directory, `${purpose}-${restore.id}-${hash("sha256", data.volume)}`);
 }
 
 export async function emptyDirectory(path: string, { signal }: Abortable): Promise<void> {

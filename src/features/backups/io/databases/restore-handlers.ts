@@ -4,7 +4,7 @@ import { ApiError } from "../../../../api/contract/index.ts";
 import { rejectionError } from "../../../../api/contract/problem.ts";
 import { auditEntry } from "../../../../api/server/audit.ts";
 import type { Handlers } from "../../../../api/server/handler.ts";
-import { checkRestoreAccess } from "../../../../api/server/rbac/admission.ts";
+import { checkRestoreAccess, checkSpec } from "../../../../api/server/rbac/admission.ts";
 import { unfiltered } from "../../../../api/server/rbac/checks.ts";
 import type { TokenScope } from "../../../../api/server/rbac/scope.ts";
 import { listReplacedData } from "../../../../model/state/backups/replaced-data.ts";
@@ -25,6 +25,7 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
       authorize: (request, scope) => {
         if (request.body.scope === undefined) authorize(request, scope);
         else authorizeScope(request, scope);
+        if (request.body.upgrade) checkSpec(scope, request.body.upgrade);
         for (const { volume } of request.body.snapshots ?? [])
           authorize({ params: { volume }, body: {} }, scope);
       },
@@ -40,13 +41,20 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
         "restore",
         { kind: "volume", name: body.as ?? params.volume },
         ...restore.data.map(({ repository, id, source, node, isEmptied }) =>
-          isEmptied
-            ? `empty ${source} on ${node}`
-            : `from ${repository ? "backup" : "snapshot"} ${id} of ${source} on ${node}`,
+          restore.upgrade
+            ? `upgrade PostgreSQL in ${source} on ${node}`
+            : isEmptied
+              ? `empty ${source} on ${node}`
+              : `from ${repository ? "backup" : "snapshot"} ${id} of ${source} on ${node}`,
         ),
         isContinued ? "continue" : restore.data.some(({ hadData }) => hadData) && "replace",
       ),
-    handle: async (request, context) => await (await load()).beginRestore(context, request),
+    handle: async (request, context) => {
+      const { upgrade } = request.body;
+      if (upgrade === undefined) return await (await load()).beginRestore(context, request);
+      const { beginUpgrade } = await import("../upgrade/begin-upgrade.ts");
+      return await beginUpgrade(context, request, upgrade);
+    },
   },
   advanceRestore: {
     permission: {

@@ -67,13 +67,18 @@ export async function beginRestore(
       "conflict",
       `The volume ${lost.volume} on ${lost.node} has data. Confirm its replacement, or restore under another name.`,
     );
-  for (const { volume } of plan.restore.data) {
+  await recordPlan(context, plan.restore, request);
+  return plan;
+}
+
+/** Takes the place of the records that have not begun. */
+export async function recordPlan(context: BackupContext, restore: Restore, request: BeginRequest) {
+  for (const { volume } of restore.data) {
     const other = findRestoreRecord(context.state.get(), volume);
     if (other && !hasBegun(other))
       await record(context, { restore: other, hasEnded: true }, request);
   }
-  await record(context, { restore: plan.restore }, request);
-  return plan;
+  await record(context, { restore }, request);
 }
 
 /** A backup may have ended since the user saw the plan, which then still means the earlier one. */
@@ -91,7 +96,7 @@ function isConfirmed({ restore }: RestorePlan, { confirmedIds }: BeginRequest["b
   return confirmedIds === undefined || confirmedIds.toSorted().join() === ids.toSorted().join();
 }
 
-async function takeOver(context: BackupContext, request: BeginRequest, earlier: Restore) {
+export async function takeOver(context: BackupContext, request: BeginRequest, earlier: Restore) {
   const proposed = { ...earlier, attempt: earlier.attempt + 1, author: request.author };
   const restore = request.body.dryRun
     ? proposed
@@ -132,7 +137,7 @@ export async function advanceRestore(
   const { phase } = body;
   const before = await findOwnRestore(context, request);
   const state = context.state.get();
-  const stops = phase === "saving" || phase === "replacing";
+  const stops = phase === "saving" || phase === "dumping" || phase === "replacing";
   if (stops && !hasBegun(before)) {
     requireUnblocked(context, before.data, { stops: false });
     requireCurrentPlan(state, before);

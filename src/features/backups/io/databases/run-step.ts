@@ -14,6 +14,14 @@ import { downloadAhead } from "../download.ts";
 import { ensureStatus } from "../record-status.ts";
 import { requireRoomAfterDeletion } from "../restore-room.ts";
 import { restoreVolume } from "../restore-volume.ts";
+import { clearDataDirectory, removeFence } from "../upgrade/upgrade-files.ts";
+import {
+  admitClients,
+  compareServer,
+  configureServer,
+  dumpServer,
+  inspectServer,
+} from "../upgrade/upgrade-steps.ts";
 import { bringBackDeleted, deleteAndRestore } from "./delete-first.ts";
 import {
   discardFiles,
@@ -40,11 +48,18 @@ const phasesOfStep: Readonly<Record<RestoreStep, readonly RestorePhase[]>> = {
   download: ["downloading"],
   replace: ["replacing"],
   prepare: ["replacing"],
-  probe: ["starting"],
+  probe: ["dumping", "starting"],
   load: ["starting"],
   revert: ["reverting"],
   discard: ["downloading", "ending"],
+  inspect: ["downloading"],
+  dump: ["dumping"],
+  configure: ["starting"],
+  compare: ["starting"],
+  admit: ["ending"],
 };
+
+const upgradeSteps: readonly RestoreStep[] = ["inspect", "dump", "configure", "compare", "admit"];
 
 /** Each step can be repeated. It is cancelled when another command takes over. */
 export async function runStep(deps: BackupDeps, request: StepRequest, reporting: Reporting) {
@@ -58,6 +73,7 @@ export async function runStep(deps: BackupDeps, request: StepRequest, reporting:
   const data = restore?.data[position];
   const refusal = new BackupError("conflict", `The restore is not at the step ${step}. Repeat it.`);
   if (restore === undefined || data === undefined) throw refusal;
+  if (upgradeSteps.includes(step) && !restore.upgrade) throw refusal;
   using cleanup = new DisposableStack();
   const superseded = new AbortController();
   whenCell(deps.state, (state) => !findCurrent(state), { signal: abortOnDispose(cleanup) }).then(
@@ -97,9 +113,15 @@ const steps: Readonly<Record<RestoreStep, Step>> = {
   revert: async (deps, subject, options) => {
     const revert = isDeletedFirst(subject.restore, subject.data) ? bringBackDeleted : revertFiles;
     await revert(deps, subject, options);
+    if (subject.restore.upgrade) await removeFence(deps, subject, options);
     await continueLineage(deps, subject.data, options);
   },
   discard: discardFiles,
+  inspect: inspectServer,
+  dump: dumpServer,
+  configure: configureServer,
+  compare: compareServer,
+  admit: admitClients,
 };
 
 async function replaceWithBackup(deps: BackupDeps, subject: SourcedSubject, options: Reporting) {
@@ -131,6 +153,7 @@ async function replaceWithoutBackup(
   };
   await using lock = await deps.locks.acquire(scope, { signal, author });
   await lock.waitUntilStopped();
+  if (restore.upgrade) return await clearDataDirectory(deps, subject, lock);
   if (data.isEmptied) return await emptyFiles(deps, subject, lock);
   await swapFiles(deps, subject, lock);
   const source = { id: restore.undoes ?? "", volume, node };

@@ -121,7 +121,7 @@ async function checkFiles(
   if (first === undefined || (readable !== undefined && own.length > 0)) return undefined;
   if (found.some((files) => isUpgraded(facts, files))) return undefined;
   if (readable === undefined)
-    return describeOtherVersion(withoutPin(facts.image.image), major ?? "", first);
+    return describeOtherVersion(facts.spec, withoutPin(facts.image.image), major ?? "", first);
   if (path === undefined || hasKeptLayout(facts)) return undefined;
   const state = deps.state.get();
   const node = nodeName(state, task.nodeId);

@@ -2,6 +2,9 @@
 
 import { join, relative } from "node:path";
 import { shellQuoteIfNeeded as quote } from "../../../../lib/shell-quote.ts";
+import type { ServiceSpec } from "../../../../model/spec/index.ts";
+import { upgradeCommand } from "../../../../model/state/backups/restores.ts";
+import { serviceKeyOf } from "../../../../model/state/index.ts";
 import type { FilesProblem } from "../../data-checks.ts";
 import type { DatabaseFiles, Place } from "./data-volumes.ts";
 
@@ -16,14 +19,24 @@ type Start = {
 };
 
 export function describeOtherVersion(
+  spec: ServiceSpec,
   image: string,
   major: string,
   files: DatabaseFiles,
 ): FilesProblem {
   return {
     summary: `The image ${image} has PostgreSQL ${major}, but the files in ${describePlace(files)} are of version ${files.version}`,
-    remedy: `Use an image of version ${files.version}, or follow "Upgrade PostgreSQL" in the guide "Update a service".`,
+    remedy:
+      Number(major) > Number(files.version)
+        ? describeUpgrade(spec)
+        : `Use an image of version ${files.version}.`,
   };
+}
+
+function describeUpgrade(spec: ServiceSpec): string {
+  if (spec.owner !== undefined)
+    return "Load a dump into a new claim, or use an image that upgrades the files, such as pgautoupgrade.";
+  return `To upgrade them, run \`${upgradeCommand(serviceKeyOf(spec))}\`. A Git source cannot do that, so run it in a checkout of the commit.`;
 }
 
 export function describeMisplacedFiles(start: Start, files: DatabaseFiles): FilesProblem {
