@@ -132,6 +132,7 @@ const mayImport = {
   "client/backup": ["client/deploy"],
   "client/restore": ["client/rollout"],
   "automation/local-client": [],
+  "automation/data-return": ["automation/local-client"],
   "automation/cluster-backup": [],
   "automation/gitops": ["automation/local-client"],
   "ui/model": ["model/reasons", "api/contract", "api/client"],

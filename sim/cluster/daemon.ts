@@ -55,6 +55,7 @@ import type { PeerNetwork } from "../../src/transport/index.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
 import { simSigner } from "../gossip/signer.ts";
 import type { MemoryDisk } from "../memory-disk.ts";
+import { startReleaseSaving } from "../release-saving.ts";
 import type { DaemonVolumes, VolumeNode } from "../storage/daemon-volumes.ts";
 import type { SimClusterContext } from "./context.ts";
 import type { SimEngine } from "./engine.ts";
@@ -236,6 +237,7 @@ export async function startSimDaemon(
     logger,
   });
   const isSettled = watchSettled({ ...gated, clock, logger });
+  startReleaseSaving({ ...node, observations, isSettled, submit });
   const proxy = host.proxy.clientFor(process);
   const tableIndex = proxy.previous?.head.stateIndex ?? 0;
   const isReady = watchRoutingReadiness({

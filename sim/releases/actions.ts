@@ -1,6 +1,7 @@
 // The deploys and faults from which the release simulation draws its steps.
 
 import { serviceKey } from "../../src/lib/index.ts";
+import { findDefaultTarget } from "../../src/model/state/restore-points/find-sources.ts";
 import type { StorageHost } from "../storage/cluster.ts";
 import { type Entry, namespace } from "./project.ts";
 import type { ReleaseScenario } from "./scenario.ts";
@@ -13,6 +14,7 @@ const outagesMs = [500, 3_000, 3_000, 15_000];
 export const changes = {
   "new application": (scenario, options) => deployImages(scenario, ["app"], options),
   "new database": (scenario, options) => deployImages(scenario, ["postgres"], options),
+  "new front": (scenario, options) => deployImages(scenario, ["front"], options),
   "new store": (scenario, options) => deployImages(scenario, ["store"], options),
   "all images": (scenario, options) =>
     deployImages(scenario, ["app", "front", "postgres", "store"], options),
@@ -55,6 +57,10 @@ export const changes = {
     const { context, releases } = scenario;
     return scenario.rollBack(context.chance(0.3) ? context.pick(releases)?.number : undefined);
   },
+  "rollback with data": ({ cluster, restores }) => {
+    const target = findDefaultTarget(cluster.state, namespace);
+    return target !== undefined && restores.rollBack(target);
+  },
 } satisfies Record<string, Change>;
 
 export const faults = {
@@ -90,7 +96,7 @@ export function deployFix(scenario: ReleaseScenario): void {
   const { project, context } = scenario;
   for (const { name, template } of project.compile()) {
     if (project.flawOf(name, template) !== undefined)
-      project.tags[project.entries.get(name)?.repository ?? "app"] = context.serial();
+      project.tags[project.repositoryOf(name)] = context.serial();
   }
   scenario.up();
 }
@@ -102,12 +108,13 @@ function deployImages(
 ): boolean {
   const { context, cluster, project } = scenario;
   const names = [...new Set([...project.entries.keys(), ...project.migrations])];
-  const repositoryOf = (name: string) => project.entries.get(name)?.repository ?? "app";
-  const name = context.pick(names.filter((each) => repositories.includes(repositoryOf(each))));
+  const name = context.pick(
+    names.filter((each) => repositories.includes(project.repositoryOf(each))),
+  );
   if (name === undefined) return false;
   for (const repository of repositories) project.tags[repository] = context.serial();
   if (isBad && context.chance(0.15)) {
-    const image = project.imageOf(repositoryOf(name));
+    const image = project.imageOf(project.repositoryOf(name));
     context.trace.line(() => `${image} is missing`);
     context.count("flaw: missing image");
     project.missingImages.add(image);

@@ -36,8 +36,9 @@ export class OutcomeChecker {
     if (active !== undefined) return `liveness: a release is active: ${JSON.stringify(active)}`;
     const job = programs.running.values().find((run) => project.migrations.includes(run.service));
     if (job !== undefined) return `liveness: ${describeRun(job)} still runs`;
-    const mixture = this.#findMixture();
-    if (mixture !== undefined) return mixture;
+    if (this.#scenario.isRestoring) return "liveness: a restore has not ended";
+    const fault = this.#findMixture() ?? this.#scenario.data.findUnreported();
+    if (fault !== undefined) return fault;
     const last = this.#deploys.at(-1);
     if (last?.isRollback) {
       const isBack = this.#isOn(last.side, this.#listExempt(undefined));

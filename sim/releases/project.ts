@@ -74,8 +74,9 @@ export class Project {
     if (hasHook) this.migrations.push("worker-pre-deploy");
     if (hasHook || context.chance(0.6))
       this.#add("worker", "app", hasHook ? { "x-pre_deploy": { command: ["migrate"] } } : {});
-    if (context.chance(0.4))
-      this.#add("front", "front", { depends_on: { web: { condition: "service_healthy" } } });
+    const front = { depends_on: { web: { condition: "service_healthy" } } };
+    // It has a database of its own, which it migrates when it starts.
+    if (context.chance(0.5)) this.#add("front", "front", { ...front, ...withVolume("front") });
   }
 
   /** The long-running services. */
@@ -85,6 +86,16 @@ export class Project {
 
   isDatabase(name: string): boolean {
     return name === "db" || (this.storeMembers.includes(name) && this.#storeImage === "mongo");
+  }
+
+  repositoryOf(name: string): Repository {
+    return this.entries.get(name)?.repository ?? "app";
+  }
+
+  /** The volumes whose data a service changes. */
+  volumesOf(name: string): readonly string[] {
+    const owner = this.repositoryOf(name) === "app" ? "db" : name;
+    return this.entries.get(owner)?.keys["volumes"] ? [`${namespace}_${owner}`] : [];
   }
 
   imageOf(repository: Repository): string {

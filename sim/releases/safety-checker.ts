@@ -10,6 +10,8 @@ type Scenario = {
   readonly project: Project;
   readonly programs: Programs;
   readonly deploys: readonly Deploy[];
+  /** A restore stops all members of a store together. */
+  readonly isRestoring: boolean;
   mayBeLost(run: Run): boolean;
   wasDisturbed(service: string): boolean;
 };
@@ -30,7 +32,6 @@ export class SafetyChecker implements RunObserver {
     const { project } = this.#scenario;
     if (project.migrations.includes(run.service)) this.#checkOverlap(run);
     else if (project.entries.get(run.service)?.repository === "app") this.#checkSchema(run);
-    if (project.isDatabase(run.service)) this.#checkDowngrade(run);
     this.#checkDependencies(run);
   }
 
@@ -38,7 +39,8 @@ export class SafetyChecker implements RunObserver {
     const { project, programs } = this.#scenario;
     if (project.migrations.includes(run.service) && !this.#scenario.mayBeLost(run))
       this.#fail("killed migration", `${describeRun(run)} was stopped`);
-    if (project.storeMembers.includes(run.service) && programs.serves(run)) this.#checkTurn(run);
+    const takesTurns = project.storeMembers.includes(run.service) && !this.#scenario.isRestoring;
+    if (takesTurns && programs.serves(run)) this.#checkTurn(run);
   }
 
   #checkOverlap(run: Run): void {
@@ -59,14 +61,6 @@ export class SafetyChecker implements RunObserver {
       );
       if (!hasMigrated) this.#fail("order", `${describeRun(run)} started before ${job} succeeded`);
     }
-  }
-
-  #checkDowngrade(run: Run): void {
-    const newer = this.#scenario.programs.runs.find(
-      ({ service, tag }) => service === run.service && tag > run.tag,
-    );
-    if (newer !== undefined)
-      this.#fail("database", `${describeRun(run)} started after ${newer.version} had run`);
   }
 
   /** A version starts only after its dependencies were healthy at versions deployed with it or later. */

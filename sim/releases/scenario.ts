@@ -19,10 +19,11 @@ import {
 } from "../../test/automation/cluster-backup/fixtures.ts";
 import { StorageCluster, type StorageHost } from "../storage/cluster.ts";
 import type { StorageContext } from "../storage/context.ts";
-import { Backups } from "./backups.ts";
+import { Data } from "./data.ts";
 import type { Deploy, Side } from "./deploy.ts";
 import { Programs, type Run } from "./programs.ts";
 import { certificate, namespace, Project, versionOf } from "./project.ts";
+import { Restores } from "./restores.ts";
 import { SafetyChecker } from "./safety-checker.ts";
 
 type Outage = { readonly host: StorageHost; readonly fromMs: number; readonly untilMs: number };
@@ -37,6 +38,8 @@ export class ReleaseScenario {
   readonly cluster: StorageCluster;
   readonly project: Project;
   readonly programs: Programs;
+  readonly data = new Data(this);
+  readonly restores = new Restores(this);
   /** Oldest first. */
   readonly deploys: Deploy[] = [];
   /** When the last fault ends. */
@@ -44,17 +47,13 @@ export class ReleaseScenario {
   /** When the last fault ends that can make a sound release fail. */
   harmEndsAtMs = -Infinity;
   readonly #outages: Outage[] = [];
-  readonly #backups: Backups | undefined;
 
   constructor(context: StorageContext, directory: string) {
     this.context = context;
     this.project = new Project(context);
     const programs = new Programs(context, this.project);
     this.programs = programs;
-    programs.observers.push(new SafetyChecker(this));
-    this.#backups = context.chance(0.5) ? new Backups(this) : undefined;
-    const backups = this.#backups;
-    if (backups) programs.observers.push(backups);
+    programs.observers.push(new SafetyChecker(this), this.data);
     this.cluster = new StorageCluster(
       context,
       {
@@ -69,7 +68,7 @@ export class ReleaseScenario {
           const host = this.cluster.hosts.find((each) => each.name === name);
           if (host !== undefined) programs.start(host, process);
         },
-        ...(backups && { takeCopy: (...request) => backups.take(...request) }),
+        dataNodesFor: (process) => this.data.dataNodesFor(process),
         passesHealthCheck: (request) => programs.isHealthy(request),
       },
       directory,
@@ -81,10 +80,14 @@ export class ReleaseScenario {
     return releasesOf(this.cluster.state, namespace);
   }
 
+  get isRestoring(): boolean {
+    return this.cluster.state.restores !== undefined;
+  }
+
   /** Forms the cluster. Half of the seeds back up its data. */
   bootstrap(): void {
     this.cluster.bootstrap();
-    if (this.#backups === undefined) return;
+    if (this.context.chance(0.5)) return;
     const body = { kind: "sealed", key: "", box: "" } as const;
     const isOn =
       this.cluster.commit({ kind: "put_value", value: secret, version: 1, body, nowMs: 0 }) &&
@@ -94,6 +97,8 @@ export class ReleaseScenario {
 
   tickEverySecond(): void {
     this.cluster.tick();
+    this.data.write();
+    this.restores.advance();
     this.context.after(1_000, () => this.tickEverySecond());
   }
 
@@ -144,11 +149,20 @@ export class ReleaseScenario {
     const { cluster } = this;
     const plan = planRollback(cluster.state, { namespace, to, nowMs: cluster.wallMs });
     if (plan.kind !== "ready" || plan.command === undefined) return false;
-    const target = this.deploys.find(({ release }) => release === plan.target);
-    assert(target !== undefined, "the operator has made every release");
     this.context.trace.line(() => `operator: ROLLBACK to release ${plan.target}`);
-    this.#submit(plan.command, { ...target, isRollback: true });
+    this.#submit(plan.command, { ...this.#findDeploy(plan.target), isRollback: true });
     return true;
+  }
+
+  onDataRollback(target: number): void {
+    const release = this.releases.at(-1)?.number ?? 0;
+    this.deploys.push({ ...this.#findDeploy(target), isRollback: true, release });
+  }
+
+  #findDeploy(number: number): Deploy {
+    const deploy = this.deploys.find(({ release }) => release === number);
+    assert(deploy !== undefined, "the operator has made every release");
+    return deploy;
   }
 
   /** Runs `end` after a fault of `ms`. */

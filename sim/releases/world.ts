@@ -41,6 +41,8 @@ async function act(scenario: ReleaseScenario): Promise<void> {
     context.advance(Math.round(context.random.next() * context.pickOne([300, 3_000, 12_000])));
   const faultRate = context.pickOne([0, 0.4, 0.7]);
   for (let deploys = context.pickOne([1, 1, 2, 3]); deploys > 0;) {
+    // The cluster refuses the deploy of a service that a restore holds.
+    await context.time.until(settleLimitMs, () => !scenario.isRestoring, 1_000);
     const [name, change] = context.pickOne(Object.entries(changes));
     if (!change(scenario, { isBad: context.chance(0.45) })) continue;
     context.count(name);

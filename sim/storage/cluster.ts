@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
+import type { DataNodes } from "../../src/features/backups/release-data/save-steps.ts";
 import {
   type Abortable,
   assert,
@@ -26,7 +27,7 @@ import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { createMemoryNetwork, type MemoryNetwork } from "../../src/transport/index.ts";
 import type { SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "./context.ts";
-import { type ReplicationParts, StorageDaemon, type TakeCopy } from "./daemon.ts";
+import { type ReplicationParts, StorageDaemon } from "./daemon.ts";
 import { type Directory, Disk } from "./disk.ts";
 import { type EngineObserver, StorageEngine } from "./engine.ts";
 
@@ -66,8 +67,8 @@ export type ClusterObserver = EngineObserver & {
   watchdogFor?(host: StorageHost): WatchdogClient;
   /** Lets daemons run a replicator, and fences. */
   replicationFor?(host: StorageHost, process: SimProcess): ReplicationParts;
-  /** Without it, daemons save no database before its update. */
-  readonly takeCopy?: TakeCopy;
+  /** Lets releases take restore points. */
+  dataNodesFor?(process: SimProcess): DataNodes;
 };
 
 /**
@@ -185,7 +186,7 @@ export class StorageCluster {
       publish: (bytes) => process.isUp && this.#publish(host, bytes),
       replication: this.#observer.replicationFor?.(host, process),
       watchdog: this.#observer.watchdogFor?.(host),
-      takeCopy: this.#observer.takeCopy,
+      dataNodes: this.#observer.dataNodesFor?.(process),
       onPrestart: (request) => this.#observer.onPrestart(host, request),
     });
     this.#change(host, "STARTS", { daemon, store: daemon.store, hasLeft: false });

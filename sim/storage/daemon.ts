@@ -2,14 +2,13 @@
 
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
-import { type Copy, startRestorePoints } from "../../src/features/backups/restore-points.ts";
+import type { DataNodes } from "../../src/features/backups/release-data/save-steps.ts";
 import type { ReplicatorDeps } from "../../src/features/replication/replicator/deps.ts";
 import type { Replicator } from "../../src/features/replication/replicator/replicator.ts";
 import { createShutdownSteps } from "../../src/features/replication/shutdown-steps.ts";
 import { startShutdownEndLoop } from "../../src/features/shutdown/end-loop.ts";
 import { prepareDaemonStop, runShutdownSequence } from "../../src/features/shutdown/sequence.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
-import type { DueRestorePoint } from "../../src/model/state/databases/restore-points.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
 import { startAcks } from "../../src/node/acks/start-acks.ts";
@@ -25,6 +24,7 @@ import type { RaftStatus } from "../../src/raft/index.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
+import { startReleaseSaving } from "../release-saving.ts";
 import type { StorageContext } from "./context.ts";
 import { type DaemonVolumes, startDaemonVolumes } from "./daemon-volumes.ts";
 import type { StorageEngine } from "./engine.ts";
@@ -33,16 +33,10 @@ export type ReplicationParts = Pick<ReplicatorDeps, "store" | "peers"> & {
   readonly watchdog: WatchdogClient;
 };
 
-export type TakeCopy = (
-  process: SimProcess,
-  due: DueRestorePoint,
-  options: Abortable,
-) => Promise<Copy>;
-
 type Options = {
   readonly replication: ReplicationParts | undefined;
   readonly watchdog: WatchdogClient | undefined;
-  readonly takeCopy: TakeCopy | undefined;
+  readonly dataNodes: DataNodes | undefined;
   readonly process: SimProcess;
   readonly engine: StorageEngine;
   readonly network: PeerNetwork;
@@ -141,13 +135,7 @@ export class StorageDaemon {
       dataDirectory,
       hasPools: options.replication !== undefined,
     });
-    const { takeCopy } = options;
-    if (takeCopy)
-      startRestorePoints({
-        ...this.parts,
-        expiryClock: clock,
-        takeCopy: (...request) => takeCopy(process, ...request),
-      });
+    startReleaseSaving(this.parts, options.dataNodes);
     this.content = this.#storage.content;
     this.volumes = this.#storage.volumes;
     this.#start().catch((error: unknown) => context.time.reportViolation(messageOf(error)));

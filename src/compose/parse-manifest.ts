@@ -18,6 +18,7 @@ import { reportEngineSocket } from "./compile/container/engine-socket.ts";
 import { reportHostPrivileges } from "./compile/container/host-privileges.ts";
 import { withAutoUpdate } from "./compile/deploy/compile-auto-update.ts";
 import { type Behavior, withBehavior } from "./compile/deploy/compile-behavior.ts";
+import { withRestorePoint } from "./compile/deploy/compile-restore-point.ts";
 import { refuseTriggeredDependencies } from "./compile/deploy/compile-triggers.ts";
 import { checkNetworkKeys } from "./compile/network/check-network-keys.ts";
 import { compileMemberships, compileNetworks } from "./compile/network/compile-networks.ts";
@@ -247,9 +248,10 @@ function compileProject(
     sections,
     memberships: addressed,
   });
+  const written = { top, sections };
   const services = connected.map((service) => ({
     ...service,
-    spec: withAutoUpdate(withBehavior(service.spec, { top, sections }), { top, sections }),
+    spec: withRestorePoint(withAutoUpdate(withBehavior(service.spec, written), written), written),
   }));
   for (const { position, message, hint } of inactive.problems()) {
     diagnostics.problem(position, message, hint);

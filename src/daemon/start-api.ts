@@ -4,6 +4,7 @@ import { RequestLimiter } from "../api/server/io/request-limiter.ts";
 import { backupHandlers } from "../automation/cluster-backup/backup-handlers.ts";
 import { clusterBackupHandlers } from "../automation/cluster-backup/cluster-backup-handlers.ts";
 import { automationBackupHandlers } from "../automation/cluster-backup/io/automation-backup-handlers.ts";
+import { startDataReturn } from "../automation/data-return/start-data-return.ts";
 import { startGitops } from "../automation/gitops/io/start-gitops.ts";
 import { startAlertRecorder } from "../features/alerts/start-recorder.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
@@ -41,6 +42,7 @@ export async function startApi(context: NodeContext, started: Started): Promise<
   const authMode = { takes: "token", nodeId: context.self } as const;
   const { gitops, ...api } = startApiFeatures(context, started);
   gitops.attach({ ...context, ...api });
+  startDataReturn(context, api);
   const forPods = { serve: api.kubernetes, refusals: started.podRefusals };
   await startPodApi(context, forPods, started.forKubernetes.apiCertificate);
   await serveApi(context, api, (validate) => {

@@ -78,6 +78,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     prestart,
     readTerminationLog,
     findFiles,
+    assessData,
     forKubernetes,
   } = startWorkloadFeatures(context, events, replication, savedLogs.prestart, ports.prestart);
   const certificates = startCertificates(context, secrets, hasCertificates);
@@ -170,7 +171,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     findPlatformImages: images.findPlatformImages,
     readImageUser: images.readUser,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
-    dataInspection: { findFiles, checkSuccessor: volumes.checkSuccessor },
+    dataInspection: { findFiles, assessData, checkSuccessor: volumes.checkSuccessor },
     forKubernetes,
     metrics,
     explainScaling,
@@ -278,6 +279,7 @@ function startWorkloadFeatures(
     prestart,
     readTerminationLog,
     findFiles: takeover.findFiles,
+    assessData: backups.assessData,
     forKubernetes: { ...values, apiCertificate },
   };
 }

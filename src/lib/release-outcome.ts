@@ -25,6 +25,10 @@ const exceptionTexts = {
 
 type ListedRelease = Release & {
   readonly isRestorable: boolean;
+  readonly hasData?: boolean | undefined;
+  readonly unsaved?: readonly string[] | undefined;
+  readonly isDataReturned?: true | undefined;
+  readonly dataRemedy?: string | undefined;
   readonly services: readonly {
     readonly name: string;
     readonly exception?: keyof typeof exceptionTexts | undefined;
@@ -37,12 +41,21 @@ export function describeReleaseOutcome({
   failedService,
   services,
   isRestorable,
+  hasData,
+  unsaved,
+  isDataReturned,
+  dataRemedy,
 }: ListedRelease): string {
   const notes = failedService === undefined ? [] : [`${failedService} failed`];
   for (const { name, exception } of services) {
     if (exception !== undefined) notes.push(`${name} ${exceptionTexts[exception]}`);
   }
   if (outcome === "succeeded" && !isRestorable) notes.push("too old to restore");
+  if (isRestorable && hasData !== undefined)
+    notes.push(hasData ? "can return with its data" : "its data is not kept");
+  if (isDataReturned) notes.push("the data went back");
+  if (dataRemedy !== undefined) notes.push("it has run on the data");
+  if (unsaved !== undefined) notes.push(`no restore point of ${unsaved.join(", ")}`);
   const text = outcome.replace("_", " ");
   return notes.length === 0 ? text : `${text}: ${notes.join(", ")}`;
 }

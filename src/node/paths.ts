@@ -105,6 +105,11 @@ export function stagedCopiesPath(dataDirectory: string): string {
   return join(dataDirectory, "skein-staged-copies");
 }
 
+/** The copies in the restore points of releases, or links to them. */
+export function restorePointsPath(dataDirectory: string): string {
+  return join(dataDirectory, "restore-points");
+}
+
 /** The scheduled exports whose last attempt has failed. */
 export function exportFailuresPath(dataDirectory: string): string {
   return join(dataDirectory, "skein-export-failures.json");

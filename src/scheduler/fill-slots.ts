@@ -416,14 +416,15 @@ function waitsForDependency(draft: PlanDraft, service: Service, slotState: SlotS
   return what !== undefined;
 }
 
-/** Whether the newest revision of a database has to wait until its data is saved. */
+/** Whether the newest revision has to wait until its data is saved. */
 function waitsForRestorePoint(
   draft: PlanDraft,
   service: Service,
   slotState: SlotState,
   { revision }: TargetRevision,
 ): boolean {
-  const wait = revision === service.revision && findAwaitedRestorePoint(draft, service, slotState);
+  const wait =
+    revision === service.revision && findAwaitedRestorePoint(draft, service, slotState, "start");
   if (wait) draft.explain(wait);
   return Boolean(wait);
 }

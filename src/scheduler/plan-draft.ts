@@ -26,7 +26,7 @@ import {
   tasksOnNode,
   templateResources,
 } from "../model/state/index.ts";
-import type { ReleaseFailure } from "../model/state/releases/release-commands.ts";
+import type { DataProgress, ReleaseFailure } from "../model/state/releases/release-commands.ts";
 import {
   recordResultFailure,
   recordStop,
@@ -85,6 +85,7 @@ export class PlanDraft {
   readonly #delayedUntilMs = new Map<ServiceKey, number>();
   readonly #traffic: TrafficSwitch[] = [];
   readonly #doneMembers: ServiceKey[] = [];
+  readonly #dataEvents = new Map<ServiceKey, DataProgress["event"]>();
   /** By namespace and number. Only the first failure of a release counts. */
   readonly #releaseFailures = new Map<string, ReleaseFailure>();
   /** The services that go back with their release, and so must not begin in the same entry. */
@@ -304,6 +305,11 @@ export class PlanDraft {
     this.#touch(service);
   }
 
+  reportData(service: ServiceKey, event: DataProgress["event"]): void {
+    this.#dataEvents.set(service, event);
+    this.#touch(service);
+  }
+
   failRelease(failure: ReleaseFailure): void {
     const { namespace } = splitServiceKey(failure.service);
     const id = `${namespace} ${failure.release}`;
@@ -374,7 +380,13 @@ export class PlanDraft {
     const traffic = this.#traffic.filter(proceeds);
     const runs = this.#runs.filter(proceeds);
     const failures = [...this.#releaseFailures.values()];
-    const releases = { done: this.#doneMembers, failures, atMs: this.view.untrackedNow };
+    const data = Array.from(this.#dataEvents, ([service, event]) => ({ service, event }));
+    const releases = {
+      done: this.#doneMembers,
+      failures,
+      ...(data.length > 0 && { data }),
+      atMs: this.view.untrackedNow,
+    };
     return {
       kind: "update_tasks",
       basedOn,
@@ -384,7 +396,7 @@ export class PlanDraft {
       rollouts: this.#rollouts.filter(proceeds),
       ...(traffic.length === 0 ? {} : { traffic }),
       ...(runs.length === 0 ? {} : { runs }),
-      ...(releases.done.length + failures.length === 0 ? {} : { releases }),
+      ...(releases.done.length + failures.length + data.length === 0 ? {} : { releases }),
       ...(this.#results.length === 0 ? {} : { results: this.#results }),
       ...(this.#remove.length === 0 ? {} : { remove: this.#remove }),
     };

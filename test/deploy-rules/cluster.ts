@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { generateKeyPairFromSeed } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
+import { startReleaseSaving } from "../../sim/release-saving.ts";
 import { createMemoryBlobStore } from "../../sim/storage/daemon-volumes.ts";
 import { startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import { MemoryRuntime } from "../../src/agent/runtime/index.ts";
@@ -67,6 +68,7 @@ export async function startCluster(host: Host, rules = maxClusterVersion) {
   await submit({ kind: "bootstrap", ...founding }, { signal });
 
   const { pending } = await startScheduler(context);
+  resources.use(startReleaseSaving(context));
   const facts = () => ({
     ...{ self, version: context.version, log: context.raft.status.get(), pending: pending.get() },
     ...{ state: state.get(), observations: observations.get(), nowMs: host.clock.now() },
@@ -125,6 +127,7 @@ export async function startCluster(host: Host, rules = maxClusterVersion) {
     ...startServices(context, {
       ...{ facts, pending, pinImage: images.pin, findFiles: takeover.findFiles },
       checkSuccessor: volumes.checkSuccessor,
+      assessData: async () => [],
       change: submit,
       hasQueuedChanges: () => false,
       checkStorageSupport: async () => ({ repositories: {} }),

@@ -95,7 +95,9 @@ function remove(db: Workload) {
   return db.cluster.submit({ kind: "remove_services", services: [db.key] });
 }
 
-function turnOnBackups({ cluster }: Workload): void {
+/** A Compose database is saved in this way only until its release can, from cluster version 11. */
+function turnOnBackups({ cluster, kind }: Workload): void {
+  if (kind === "Compose") cluster.state = { ...cluster.state, rules: 10 };
   cluster.submit(putSecret(spec.secret));
   cluster.submit(update({ kind: "configure", spec, data: { isOn: true } }));
 }

@@ -36,6 +36,7 @@ import {
   tasksOf,
   tasksOnNode,
 } from "../../src/model/state/index.ts";
+import { listAwaitingSave } from "../../src/model/state/restore-points/progress.ts";
 import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
 import {
@@ -73,6 +74,8 @@ export type FakeClusterOptions = {
   /** The wall clock error of each node, and of the leader over time. */
   readonly nodeAheadMs?: (node: NodeId) => number;
   readonly leaderAheadMs?: (nowMs: number) => number;
+  /** The test takes the restore points of releases. By default they go on at once without one. */
+  readonly awaitsRestorePoints?: boolean;
   /** Whether nodes report that they can keep replicated volumes. */
   readonly hasPools?: boolean;
   readonly startMs?: { readonly min: number; readonly max: number };
@@ -155,6 +158,15 @@ export class FakeCluster {
     const { state, outcome } = preview(this.state, command);
     if (outcome.kind === "rejected") throw new Error(`${command.kind}: ${outcome.message}`);
     this.state = state;
+    const [release] = this.#options.awaitsRestorePoints ? [] : listAwaitingSave(state);
+    if (release === undefined) return;
+    const id = "none";
+    const change =
+      release.data.id === id
+        ? ({ step: "saved", id, atMs: 0, data: [], unsaved: [], isIdle: false } as const)
+        : ({ step: "begin", id } as const);
+    const { namespace, index: releaseIndex } = release;
+    this.submit({ kind: "record_release_data", namespace, releaseIndex, change });
   }
 
   put(overrides: Partial<ServiceSpec> = {}): void {

@@ -3,14 +3,15 @@
 import { assert } from "../../src/lib/index.ts";
 import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
 import { parseValid } from "../compose/parse.ts";
-import { FakeCluster } from "./fake-cluster.ts";
+import { FakeCluster, type FakeClusterOptions } from "./fake-cluster.ts";
 
 export const awaits = (job: string) =>
   `depends_on: {${job}: {condition: service_completed_successfully}}`;
 
 export class FakeProject extends FakeCluster {
-  constructor() {
+  constructor(options: FakeClusterOptions = {}) {
     super(["n1", "n2"], {
+      ...options,
       behaviourOf: (image, task) => {
         if (task.run === undefined) return image.endsWith(":bad") ? "crashes" : "serves";
         return image.endsWith(":bad") ? "fails" : "completes";
@@ -44,5 +45,6 @@ export function compileProject(services: Readonly<Record<string, string>>) {
     const [image, ...keys] = text.split(" ");
     return `  ${name}: {image: "${image}", ${keys.join(" ")}}`;
   });
-  return parseValid(`name: shop\nservices:\n${lines.join("\n")}\nvolumes: {data: {}}`).services;
+  return parseValid(`name: shop\nservices:\n${lines.join("\n")}\nvolumes: {data: {}, files: {}}`)
+    .services;
 }

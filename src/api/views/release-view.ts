@@ -12,6 +12,9 @@ import type {
   ReleaseMember,
 } from "../../model/state/releases/release-record.ts";
 import { wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
+import { describeNewerData } from "../../model/state/restore-points/describe.ts";
+import { findDataSources, findOldSide } from "../../model/state/restore-points/find-sources.ts";
+import { hasRunOnData } from "../../model/state/restore-points/progress.ts";
 import type { ReleaseView } from "../contract/workloads/releases.ts";
 import { toActorView } from "./actor-view.ts";
 import { findMemberSpecs } from "./history-view.ts";
@@ -26,11 +29,25 @@ export function releaseViews(state: ClusterState, namespace: string): ReleaseVie
     .map((release) => ({
       ...releaseView(state, namespace, release),
       isRestorable: restorable.some(({ target }) => target === release.number),
+      ...describeData(state, namespace, release),
       ...(restorable.some(({ target, command }) => target === release.number && !command) && {
         isCurrent: true as const,
       }),
     }))
     .reverse();
+}
+
+function describeData(state: ClusterState, namespace: string, release: Release) {
+  const { number, outcome, data } = release;
+  const unsaved = data?.unsaved?.map(({ volume }) => volume);
+  if (outcome === "succeeded") {
+    const { releases, gap } = findDataSources(state, namespace, number);
+    return { unsaved, hasData: releases.length === 0 ? undefined : gap === undefined };
+  }
+  if (outcome !== "rolled_back" && outcome !== "failed") return { unsaved };
+  if (data?.returnedBy !== undefined) return { unsaved, isDataReturned: true as const };
+  const target = hasRunOnData(release) ? findOldSide(state, namespace, number) : undefined;
+  return { unsaved, dataRemedy: target && describeNewerData(state, namespace, target.number) };
 }
 
 function releaseView(state: ClusterState, namespace: string, release: Release) {

@@ -45,6 +45,7 @@ import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
 import { findMembership } from "../../model/state/releases/release.ts";
 import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
+import { isFailing } from "../../model/state/restore-points/progress.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
 import { isVacating } from "../../model/state/scheduling/shutdown.ts";
 import {
@@ -160,8 +161,16 @@ function releaseFields(state: ClusterState, key: ServiceKey): Pick<ServiceView, 
   const service = state.services.get(key);
   const leftOut = service?.spec.isStopped &&
     isLeftOut(state, service) && { isLeftOut: true as const };
+  const failing = isFailing(membership.release) && { isFailing: true as const };
   return {
-    release: { number, outcome, isDone, ...(failedService && { failedService }), ...leftOut },
+    release: {
+      number,
+      outcome,
+      isDone,
+      ...(failedService && { failedService }),
+      ...failing,
+      ...leftOut,
+    },
   };
 }
 

@@ -105,6 +105,7 @@ function addHistoryCommands(program: Command): void {
       .description("roll the project back to an earlier release, or a service to a revision")
       .argument("[SERVICE]")
       .option("--to <N>", "the release or revision; default: the previous one that did not fail")
+      .option("--data", "for a project, also return the data that later versions have run on")
       .option("--dry-run", "for a project, only show what would change")
       .option("--force", "for a database, start the older image on the newer one's files")
       .option(...yesFlag)

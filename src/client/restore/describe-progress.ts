@@ -4,8 +4,9 @@ import type { RestoreStep } from "../../api/contract/storage/database-restores.t
 import type { Restore, RestoredData } from "../../model/state/backups/restore-record.ts";
 
 /** What to do after a restore has failed in its present phase, and was undone. */
-export function describeAlternative({ phase, undoes, upgrade }: Restore): string {
+export function describeAlternative({ phase, undoes, upgrade, data }: Restore): string {
   if (upgrade) return "Correct that, and repeat the command.";
+  if (data.some(({ point }) => point)) return "The restore point is still kept.";
   if (undoes !== undefined) return "The replaced data is still kept.";
   if (phase === "saving")
     return "Correct the backups, or free some space and leave out --delete-first.";
@@ -15,7 +16,7 @@ export function describeAlternative({ phase, undoes, upgrade }: Restore): string
 /** A backup of the present data follows an undone restore, and would then be the newest. */
 export function describeRepetition({ undoes, data, upgrade }: Restore): string {
   if (upgrade) return "To upgrade it, repeat the command.";
-  const id = undoes ?? data[0]?.id;
+  const id = undoes ?? data[0]?.point ?? data[0]?.id;
   return `To restore it, repeat the command with --snapshot ${id}.`;
 }
 

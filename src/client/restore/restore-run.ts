@@ -17,6 +17,7 @@ import {
   describeUnfinishedRestore,
   hasBegun,
   listHeldServices,
+  returnsImages,
   volumeOfRestore,
 } from "../../model/state/backups/restores.ts";
 import type { RolloutContext } from "../rollout/context.ts";
@@ -73,6 +74,8 @@ export class RestoreRun {
     }
     try {
       await this.#goForward();
+      // Its end is a rollback, which the cluster may refuse.
+      if (this.#restore.release !== undefined) return await this.#advance(undefined);
     } catch (error) {
       const failed = this.#restore;
       const isUntouched = !hasBegun(failed);
@@ -139,6 +142,8 @@ export class RestoreRun {
     }
     // Half of a dump or of a migration may be in the data, whereas a recovery just goes on.
     if (phase !== "starting" || hasDump) await this.#replace();
+    // The versions that belong to the data start only after the end.
+    if (returnsImages(this.#restore) && !hasDump) return;
     await this.#advance("starting");
     const listLater = () => this.#restore.migrations.filter(({ isEarly }) => !isEarly);
     if (this.#options.detach && !hasDump && listLater().length === 0) return;
@@ -169,7 +174,9 @@ export class RestoreRun {
     await this.#runStep("replace", (data) => !isSnapshot(data));
     await awaitOperations(this.#context, this.#restore);
     await this.#runStep("prepare", ({ dump }) => dump !== undefined);
-    await this.#setRevisions("to");
+    const startsDatabases =
+      !returnsImages(this.#restore) || this.#restore.data.some(({ dump }) => dump);
+    if (startsDatabases) await this.#setRevisions("to");
     // This adds the migrations that were still running when the services stopped.
     await this.#advance("replacing");
     await this.#migrate(this.#restore.migrations.filter(({ isEarly }) => isEarly));

@@ -84,6 +84,18 @@ function describeException(
   }
 }
 
+/** What has become of the data of a release that went back. An exception may have said it already. */
+export function describeData({
+  isDataReturned,
+  dataRemedy,
+  services,
+}: ReleaseView): readonly string[] {
+  if (isDataReturned)
+    return ["Its data went back too. No version had served since the restore point."];
+  const isSaid = services.some(({ remedy }) => remedy?.includes("--data"));
+  return dataRemedy === undefined || isSaid ? [] : [dataRemedy];
+}
+
 export function supersededError(namespace: string, { release, later }: EndedRelease): RolloutError {
   const names = new Set(release.services.map(({ name }) => name));
   const successor = later.find(

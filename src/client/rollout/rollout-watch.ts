@@ -53,6 +53,7 @@ export class RolloutWatch {
   /** When each service became ready. Minus infinity if it has been ready in every view. */
   readonly #settledAt = new Map<string, number | undefined>();
   #progressedAt: number;
+  #hasNotedFailure = false;
   #unsettledAt: number | undefined;
 
   /** The caller removes services from `names` to stop following them. Their releases add others. */
@@ -96,7 +97,22 @@ export class RolloutWatch {
     }
     const ended = await this.#releases.check(all);
     if (ended !== undefined) return ended;
+    // Its services are stopped meanwhile, which is neither their success nor their failure.
+    const failing = all.find(({ name, release }) => this.#names.has(name) && release?.isFailing);
+    if (failing !== undefined) return await this.#awaitData(failing);
     return (await this.#checkServices(all)) ? "done" : "waiting";
+  }
+
+  async #awaitData({ release }: ServiceView): Promise<"waiting"> {
+    if (!this.#hasNotedFailure)
+      this.#progress.note(
+        `release ${release?.number}`,
+        "failed; returning its data if that loses nothing",
+      );
+    this.#hasNotedFailure = true;
+    this.#progressedAt = this.#context.now();
+    await this.#quorum.check();
+    return "waiting";
   }
 
   async #checkServices(all: readonly ServiceView[]): Promise<boolean> {

@@ -8,7 +8,12 @@ import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError, ServiceError } from "./errors.ts";
 import { ProgressReporter } from "./progress-reporter.ts";
-import { describeReleaseCause, describeRollback, supersededError } from "./release-failures.ts";
+import {
+  describeData,
+  describeReleaseCause,
+  describeRollback,
+  supersededError,
+} from "./release-failures.ts";
 import type { EndedRelease } from "./release-watch.ts";
 import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
 
@@ -117,7 +122,8 @@ async function explainEnd(
     const member = release.services.find((each) => each.name === name);
     return job === null && current?.number === release.number && member?.exception === undefined;
   });
-  if (reverted.length === 0) return new RolloutError("failed", lines.join("\n"));
+  if (reverted.length === 0)
+    return new RolloutError("failed", [...lines, ...describeData(release)].join("\n"));
   progress.note(`release ${release.number}`, `${release.failedService} failed; rolling back`);
   const names = new Set(reverted.map(({ name }) => name));
   try {
@@ -129,7 +135,13 @@ async function explainEnd(
     }
     lines.push(`The rollback has not completed. ${messageOf(error)}`);
   }
-  return new RolloutError("failed", lines.join("\n"));
+  // A node may have told only meanwhile that the new version has run.
+  const { client, signal } = context;
+  const releases = await client
+    .call("listReleases", { params: { namespace }, signal })
+    .catch(() => []);
+  const last = releases.find(({ number }) => number === release.number) ?? release;
+  return new RolloutError("failed", [...lines, ...describeData(last)].join("\n"));
 }
 
 /** Whether it is a Job that has succeeded and will delete itself, which is no conflict. */

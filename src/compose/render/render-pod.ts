@@ -56,6 +56,7 @@ export function renderServices(
       context,
     ),
     ...(spec.onlyReportsHealth && !file.hasProjectBehavior && { "x-behavior": "compose" }),
+    ...(spec.skipsRestorePoint && { "x-restore-point": false }),
     ...(updatesItself(spec) && { "x-auto-update": true }),
     ...omitEmpty({ container_name: context.names.get(pod?.main ?? "") }),
     ...explicitPodKey(spec, template),

@@ -193,6 +193,11 @@ const supportedServiceKeys: SectionSchema = {
     "compose",
     "Overrides the top-level `x-behavior` for this service, or its whole pod.",
   ),
+  "x-restore-point": supported(
+    boolean,
+    "false",
+    "With `false`, an update of the service takes no [restore point](../how-to/update-a-service.md#restore-points), and its data is part of no other. It applies to the whole pod.",
+  ),
   "x-priority": supported(
     integer(-maxPriority, maxPriority),
     "100",

@@ -275,6 +275,10 @@ function explainWait(
     const remedy = `follow the remedy in \`skein events -n ${namespace}\`, or undo the change`;
     return { cause: `a version that can use its files on ${details.node}`, remedy };
   }
+  if (reason === "data_unsaved" && details.volume === undefined) {
+    const remedy = "fix the cause, or give the service `x-restore-point: false`";
+    return { cause: "a restore point of its data, which has failed", remedy };
+  }
   if (reason === "data_unsaved") {
     const remedy = "fix the cause. To update without a copy, stop the database and start it again";
     return { cause: `a backup or snapshot of ${details.volume}, which has failed`, remedy };

@@ -11,6 +11,8 @@ import {
   isRolledBackAlone,
   listUnresolvedReleases,
 } from "../../model/state/releases/undone-releases.ts";
+import { describeNewerData } from "../../model/state/restore-points/describe.ts";
+import { findOldSide } from "../../model/state/restore-points/find-sources.ts";
 import { historyAction, logsAction, pastLogsAction, runLogsAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, serviceSubject } from "./alert.ts";
 import { type AlertContext, type EvaluatedService, toEvaluatedService } from "./context.ts";
@@ -78,7 +80,12 @@ function describeRelease(context: AlertContext, key: ServiceKey, release: Releas
   const remedy = isFromSource(service, release)
     ? "Push a fix or a revert; the same content is retried only on request."
     : text.remedy;
-  return { ...text, cause: text.cause + others, remedy };
+  const { namespace } = service.spec;
+  const target = findOldSide(context.state, namespace, release.number)?.number;
+  const wayBack = target && describeNewerData(context.state, namespace, target);
+  const returned = release.data?.returnedBy ? " Its data went back too." : "";
+  const cause = text.cause + others + returned;
+  return { ...text, cause, remedy: wayBack ? `${remedy} ${wayBack}` : remedy };
 }
 
 function isFromSource({ revisions = [] }: Service, { index }: Release): boolean {

@@ -16,6 +16,7 @@ import {
   keepsNewData,
 } from "../../model/state/releases/database-revision.ts";
 import { wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
+import { describeDataLeftBehind } from "../../model/state/restore-points/describe.ts";
 import { isSchedulable, mayHaveRun } from "../../scheduler/index.ts";
 import { rollbackAction, type SuggestedAction } from "./actions.ts";
 import type { AlertContext, AlertInputs, EvaluatedService } from "./context.ts";
@@ -77,11 +78,16 @@ export function keepsNewImage(
   return findDatabaseRevision(state, service, revision) !== undefined;
 }
 
-/** Says how to undo the unfinished or recent update of a database whose new image may have run. */
+/**
+ * Says how to return the data that a failed or undone release has left behind, or how to undo the
+ * unfinished or recent update of a database whose new image may have run.
+ */
 export function suggestRestore(
   { state, nowMs }: Pick<AlertContext, "state" | "nowMs">,
   { service, taskObservations }: EvaluatedService,
 ): string | undefined {
+  const leftBehind = describeDataLeftBehind(state, service);
+  if (leftBehind !== undefined) return leftBehind;
   const image = findServer(service.spec)?.image;
   const previous = templatesBefore(service)[0]?.[1];
   if (!image || !previous || findServer(service.spec, previous)?.image === image) return undefined;

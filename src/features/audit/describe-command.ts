@@ -193,6 +193,8 @@ function describeClusterCommand(
     // own.
     case "record_restore":
     case "drop_replaced_data":
+    case "record_release_data":
+    case "drop_restore_point":
     case "lock_volumes":
     case "unlock_volumes":
     case "forget_volume":

@@ -5,6 +5,7 @@ import type { BackupStatus } from "../../model/state/backups/backup-status.ts";
 import { volumeBackups } from "../../model/state/backups/volume-backups.ts";
 import { restorePointsOf } from "../../model/state/databases/database-record.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import { listSparedIds } from "../../model/state/restore-points/retention.ts";
 import type { SeriesRetention } from "./retention.ts";
 import { replicaOf } from "./volume-snapshot.ts";
 
@@ -22,7 +23,9 @@ export function repositoryUsers(state: ClusterState, repository: BackupStatus) {
     if (!status?.success || status.cluster !== state.clusterId || user.location.lost) return [];
     if (!isSameRepository(status, repository)) return [];
     const restored = restoredData.filter(({ source }) => source === user.volume);
-    return { ...user, status, success: status.success, restored };
+    const needed = [...restorePointsOf(user.location.database), ...restored].map(({ id }) => id);
+    const spared = [...needed, ...listSparedIds(state, user.volume)];
+    return { ...user, status, success: status.success, spared };
   });
 }
 
@@ -32,7 +35,7 @@ type Users = ReturnType<typeof repositoryUsers>;
 export function retentionsOf(users: Users, nowMs: number): readonly SeriesRetention[] {
   return users
     .filter(({ status }) => !status.failure)
-    .map(({ volume, location, spec, status, success, restored }) => ({
+    .map(({ volume, location, spec, status, success, spared }) => ({
       volume,
       replica: replicaOf(location),
       lineage: status.lineage,
@@ -40,7 +43,7 @@ export function retentionsOf(users: Users, nowMs: number): readonly SeriesRetent
       sinceMs: Math.min(success.atMs, nowMs) - spec.keepMs,
       keepMs: spec.keepMs,
       thinning: spec.thinning,
-      spared: [...restorePointsOf(location.database), ...restored].map(({ id }) => id),
+      spared,
     }));
 }
 

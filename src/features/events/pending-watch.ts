@@ -25,7 +25,9 @@ export class PendingWatch {
   changes(pending: Iterable<PendingEventSource>): readonly EventDraft[] {
     const groups = new Map<string, PendingEventSource[]>();
     for (const replica of pending) {
-      const isRoutine = replica.reason === "awaiting_member" || replica.reason === "saving_data";
+      const isRoutine = ["awaiting_member", "saving_data", "returning_data"].includes(
+        replica.reason,
+      );
       if (replica.cause === "waiting_for_stop" || isRoutine) continue;
       const signature = signatureOf(replica);
       const group = groups.get(signature);

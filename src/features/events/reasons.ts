@@ -138,6 +138,9 @@ export const eventReasons = {
     "A standby replaced a volume's failed primary. Writes after the named snapshot are missing. If the primary returns, it keeps them as a diverged snapshot.",
   ),
   VolumeRestored: normal("A volume was returned to an earlier state."),
+  RestorePointDeleted: warning(
+    "A restore point was deleted for lack of room, so its release can no longer be undone with its data.",
+  ),
   ReplacedDataDeleted: warning(
     "Data that a restore had replaced was deleted before its time, so that restore can no longer be undone.",
   ),

@@ -73,6 +73,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   VolumeMoved: true,
   VolumeFailedOver: true,
   VolumeRestored: true,
+  RestorePointDeleted: true,
   ReplacedDataDeleted: true,
   StandbyInSync: true,
   StandbyOutOfSync: true,

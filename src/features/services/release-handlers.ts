@@ -12,6 +12,10 @@ import type { CommandOf } from "../../model/state/apply-result.ts";
 import { type ClusterState, sameValue, serviceKeyOf } from "../../model/state/index.ts";
 import { planRollback } from "../../model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../model/state/releases/release.ts";
+import {
+  findDataSources,
+  findDefaultTarget,
+} from "../../model/state/restore-points/find-sources.ts";
 import { promote } from "./promote.ts";
 import { type ReleaseDeps, submitRelease } from "./submit-release.ts";
 
@@ -39,20 +43,28 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
     handle: async (request, deps) => {
       const { params, body, signal } = request;
       const { namespace } = params;
-      const { to, dryRun } = body;
       const { listCautions, requireConfirmation } = await import("./rollback-cautions.ts");
       // A node that lags behind would take an older release for the newest.
-      if (!dryRun) await deps.raft.barrier({ signal });
+      if (!body.dryRun) await deps.raft.barrier({ signal });
       const { state } = deps.facts();
-      const plan = planRollback(state, { namespace, to, nowMs: deps.clock.now() });
+      const restored = body.withData && findDataToReturn(state, namespace, body.to);
+      const { to = body.to, withData } = restored || {};
+      const plan = planRollback(state, { namespace, to, withData, nowMs: deps.clock.now() });
       if (plan.kind === "refused") throw new ApiError(plan.code, plan.message);
       const unchanged = { index: state.index, changes: [], databases: [], removed: [] };
       if (plan.kind === "undone") return { ...unchanged, undone: plan.release.number };
       const { command, target } = plan;
-      const result = { target, databases: [...plan.databases], removed: [...plan.removed] };
+      const result = {
+        target,
+        databases: [...plan.databases],
+        removed: [...plan.removed],
+        ...(restored && { needsRestore: true as const }),
+      };
       if (command === undefined) return { ...unchanged, ...result };
       const changes = describeRollback(state, command);
       const cautions = listCautions(state, command.specs);
+      if (restored) return { ...unchanged, ...result, changes, cautions, notices: cautions };
+      const { dryRun } = body;
       if (!dryRun) requireConfirmation(cautions, body);
       const applied = await submitRelease(deps, { namespace, command, changes, dryRun }, request);
       return { ...applied, ...result, cautions };
@@ -75,6 +87,16 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
     },
   },
 };
+
+/** Undefined if no version after the target has run on the data, which leaves a plain rollback. */
+function findDataToReturn(state: ClusterState, namespace: string, named: number | undefined) {
+  const to = named ?? findDefaultTarget(state, namespace);
+  if (to === undefined) return undefined;
+  const { releases, points, replaced } = findDataSources(state, namespace, to);
+  const saved = [...points.flatMap(({ data }) => data), ...replaced];
+  const withData = new Set(saved.flatMap(({ service }) => service ?? []));
+  return releases.length === 0 ? undefined : { to, withData };
+}
 
 function describeRollback(
   { services }: ClusterState,

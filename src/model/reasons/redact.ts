@@ -86,11 +86,12 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "fetching_image":
     case "checking_data":
     case "saving_data":
+    case "returning_data":
       return message;
     case "data_unusable":
       return `${task} is not updated: the new version cannot use its files on ${node}.`;
     case "data_unsaved":
-      return `${task} is not updated: ${node} cannot save ${details.volume}: ${mask}`;
+      return `${task} is not updated: its data cannot be saved: ${mask}`;
     case "revision_unready":
       return `${task} is not updated: no task of the new revision has become ready.`;
     case "image_unavailable":

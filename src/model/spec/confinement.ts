@@ -344,6 +344,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   ...allow("publicPorts", "keepsPortsOpen", "keeps9200Private"),
   formerRoutes: allow("name", "published", "target"),
   ...allow("onlyReportsHealth", "mayComplete", "givesUp", "rollsBackDatabase", "autoUpdate"),
+  ...allow("skipsRestorePoint"),
   failover: allow("afterMs", "reconnect", "isFenced", "isUnfenced"),
   balance: allow(
     "strategy",

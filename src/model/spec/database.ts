@@ -11,14 +11,17 @@ const products =
   "postgres(?:ql)?|postgis|patroni|spilo|pgautoupgrade|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
 const variants =
   "server|community|enterprise|ha|stack|galera|xtradb|cluster|repmgr|sharded|oss|\\d[\\d.]*";
+const poolers = "pgbouncer|pgpool2?|pgcat|proxysql|maxscale";
 
 /** Matches `mariadb` and `mongodb-community-server`, but not `mongo-express` or `postgres-backup`. */
 const serverName = new RegExp(`(?:^|[-_])(?:${products})[\\d.]*(?:[-_](?:${variants}))*$`);
 const cacheName = new RegExp(`^(?:redis|valkey|keydb|dragonfly|rabbitmq)(?:-(?:${variants}))*$`);
 const searchServerName = /elasticsearch|opensearch|wazuh-indexer|^elk$/;
 /** Images that have a database's name, but none of its files. */
-const toolName =
-  /(?:^|[-_])(?:pgbouncer|pgpool2?|pgcat|proxysql|maxscale|haproxy|nginx|proxy|router|sentinel|memcached|exporter|backup|wait|zabbix)(?:[-_]|$)/;
+const toolName = new RegExp(
+  `(?:^|[-_])(?:${poolers}|haproxy|nginx|proxy|router|sentinel|memcached|exporter|backup|wait|zabbix)(?:[-_]|$)`,
+);
+const poolerName = new RegExp(poolers);
 const clientProgram =
   /^(?:psql|pg_dump(?:all)?|pg_restore|mysql(?:dump)?|mariadb(?:-dump)?|mongo(?:sh|dump|restore)?|(?:redis|valkey)-(?:cli|sentinel)|clickhouse-client|cqlsh|etcdctl)$/;
 const dataDirectory = new RegExp(
@@ -33,6 +36,11 @@ const otherDirectory = /^\/(?:etc|run|tmp|var\/run|var\/log|docker-entrypoint-in
  */
 export function isDatabase(template: TaskTemplate): boolean {
   return containersOf(template).some((container) => keepsDatabase(container.template));
+}
+
+/** Whether a template only passes on the connections of a database's clients. */
+export function isPooler({ image }: TaskTemplate): boolean {
+  return poolerName.test(baseName(repositoryOf(image)));
 }
 
 /** Whether a container is a Redis, or a fork of it, that keeps its data. */

@@ -552,6 +552,8 @@ export const serviceSpecSchema = z.strictObject({
    * this restarts nothing.
    */
   onlyReportsHealth: optionalTrue,
+  /** Its updates wait for no restore point, and no other release saves its data. */
+  skipsRestorePoint: optionalTrue,
   /**
    * The containers that are complete once they exit with 0 by themselves, although their policy is
    * `any`. The only container of a task has an empty name. Changing this restarts nothing.

@@ -67,6 +67,9 @@ export function parsePodAuthor(author: string): PodAuthor | undefined {
 /** The author of automatic updates. It has one so that they are reviewed and audited. */
 export const imageUpdateAuthor = "auto-update";
 
+/** The author of the restores that return the data of a failed release. */
+export const dataReturnAuthor = "auto-rollback";
+
 const tokenAuthor = "token ";
 
 /**
@@ -139,7 +142,7 @@ export function resolveActor(
     ...(source && { source: { name: source.name, commit: source.commit } }),
     ...(tokenId !== undefined && { tokenId }),
     ...(tokenName !== undefined && { tokenName }),
-    ...(author === imageUpdateAuthor && { tokenName: author }),
+    ...([imageUpdateAuthor, dataReturnAuthor].includes(author) && { tokenName: author }),
     ...(from !== undefined && { from }),
     ...(queuedAtMs !== undefined && { queuedAtMs }),
   };

@@ -26,6 +26,7 @@ import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
 import type { Releases } from "./releases/release-record.ts";
 import type { VolumeGroups } from "./replication/volume-group.ts";
+import type { RestorePoint } from "./restore-points/records.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
 import type { ReadPaths, StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
@@ -258,6 +259,8 @@ export type ClusterState = {
   readonly restores?: readonly Restore[];
   /** What finished restores have kept, oldest first. Absent if there is none. */
   readonly replacedData?: readonly ReplacedData[];
+  /** Oldest first. Absent if there are none. */
+  readonly restorePoints?: readonly RestorePoint[];
   /** By id. Absent if there are none. */
   readonly volumeGroups?: VolumeGroups;
   /** Absent until an off-site backup of this state is configured or restored. */

@@ -6,6 +6,7 @@ import { pendingCauses } from "../../model/reasons/codes.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import type { DueRestorePoint } from "../../model/state/databases/restore-points.ts";
 import { compareText } from "../../model/state/index.ts";
+import { declineRemedy } from "../../model/state/restore-points/describe.ts";
 import type { ExhaustedBudget } from "../../model/state/scheduling/budgets.ts";
 import { describeMemberWait, type MemberWait } from "../../model/state/volumes/store-turns.ts";
 
@@ -82,7 +83,7 @@ export type PendingReplica = PendingReason & {
 /** The pending replicas of each service that has any. */
 export type Explanations = ReadonlyMap<ServiceKey, readonly PendingReplica[]>;
 
-type Replica = Pick<PendingReplica, "service" | "slot" | "nodeName">;
+export type Replica = Pick<PendingReplica, "service" | "slot" | "nodeName">;
 
 /** `predicate` continues a sentence that begins with the task's name. */
 function buildPending(
@@ -244,6 +245,20 @@ export function explainRestorePoint(
   const remedy = "It is retried. To update without it, stop the database and start it again.";
   const predicate = `is not updated without a ${kind} of ${volume}. ${error} ${remedy}`;
   return buildPending(replica, "data_unsaved", predicate, { node, volume });
+}
+
+/** `error` is that of the last attempt. */
+export function explainSavingData(replica: Replica, error: string | undefined): PendingReplica {
+  if (error === undefined)
+    return buildPending(replica, "saving_data", "is updated when the data is saved.");
+  const predicate = `is not updated without a restore point. ${error} It is retried. ${declineRemedy}`;
+  return buildPending(replica, "data_unsaved", predicate);
+}
+
+export function explainReturningData(replica: Replica): PendingReplica {
+  const predicate =
+    "waits until the data of its failed release has gone back, if that loses nothing.";
+  return buildPending(replica, "returning_data", predicate);
 }
 
 export function explainMissingInput(replica: Replica, object: string): PendingReplica {

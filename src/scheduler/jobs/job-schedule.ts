@@ -10,6 +10,7 @@ import {
 } from "../dependencies.ts";
 import { explainDependency } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
+import { findAwaitedSave } from "../rollout/release-data.ts";
 import { isUnderWay } from "./running-migration.ts";
 
 /**
@@ -35,18 +36,29 @@ export function startDueRuns(
     draft.explain(explainDependency({ service: key, slot: 1 }, unmet));
     return runs;
   }
+  if (isNew && awaitsSave(draft, key, service)) return runs;
   return service.spec.schedule === undefined
     ? startRevision(draft, key, service, runs)
     : startScheduled(draft, key, service, runs);
 }
 
-/** Whether a run that repeats its revision for a deploy has to wait for the job's dependencies. */
+function awaitsSave(draft: PlanDraft, key: ServiceKey, job: Service): boolean {
+  const wait = findAwaitedSave(draft, job, { service: key, slot: 1 }, "start");
+  if (wait !== undefined) draft.explain(wait);
+  return wait !== undefined;
+}
+
+/**
+ * Whether a run has to wait for the restore point of its release or, if it repeats its revision for
+ * a deploy, for the job's dependencies.
+ */
 export function awaitsDependency(
   draft: PlanDraft,
   key: ServiceKey,
   service: Service,
   run: JobRun,
 ): boolean {
+  if (run.revision === service.revision && awaitsSave(draft, key, service)) return true;
   const isAutomatic = run.trigger === "deploy" || run.trigger === "node";
   if (!isAutomatic || run.revision !== service.revision) return false;
   // An interrupted run has to end, whatever its dependencies do.

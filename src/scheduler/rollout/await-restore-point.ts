@@ -1,4 +1,4 @@
-// Keeps a database's new image from starting until its node has saved the data.
+// Keeps a new image from starting until the data is saved.
 // See docs/design/scheduling.md#updates-of-a-database.
 
 import { findDatabaseData, findServer } from "../../model/state/databases/database-data.ts";
@@ -8,15 +8,23 @@ import { explainRestorePoint, type PendingReplica } from "../explain/pending.ts"
 import { hasFailedToServe } from "../failures.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import type { SlotState } from "../slots.ts";
+import { findAwaitedSave } from "./release-data.ts";
 
 /** How long the update of a database that is down waits for its copy. The update may be its repair. */
 const maxWaitWhileDownMs = 900_000;
 
+/** `step` is the stop of the slot's old task, or the start of its new one. */
 export function findAwaitedRestorePoint(
   draft: PlanDraft,
   service: Service,
   slot: SlotState,
+  step: "stop" | "start",
 ): PendingReplica | undefined {
+  return findAwaitedSave(draft, service, slot, step) ?? findAwaitedBackup(draft, service, slot);
+}
+
+/** For a database that is updated outside a release. */
+function findAwaitedBackup(draft: PlanDraft, service: Service, slot: SlotState) {
   const { view } = draft;
   const { spec } = service;
   if (findServer(spec) === undefined) return undefined;

@@ -23,6 +23,7 @@ import {
 } from "../../model/state/releases/release.ts";
 import type { ReleaseFailure } from "../../model/state/releases/release-commands.ts";
 import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
+import { isFailing as isReleaseFailing } from "../../model/state/restore-points/progress.ts";
 import { listStorePeers, selectRelatedPeers } from "../../model/state/volumes/store-members.ts";
 import { findAwaitedMember } from "../../model/state/volumes/store-turns.ts";
 import { findUnmetDependency } from "../dependencies.ts";
@@ -33,6 +34,14 @@ import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import { memberFactsOf } from "../store-turns.ts";
 import { isDataRefused } from "./await-data-check.ts";
+import {
+  findAwaitedSave,
+  hasRunOnPresentData,
+  holdWhileFailing,
+  isDataSettled,
+  lacksRestorePoint,
+  mayReturnData,
+} from "./release-data.ts";
 import { findRollbackObstacle, mayHaveRun } from "./rollback-obstacle.ts";
 
 /** A new service often exits until the others that started with it are ready. */
@@ -40,27 +49,63 @@ const firstStartGraceMs = 30_000;
 
 /**
  * Reports a member of an open release that is done or has failed. The failures of an update come
- * from `evaluateRollout` instead. Returns whether the release goes back.
+ * from `evaluateRollout` instead. Returns whether the release goes back, or is about to.
  */
 export function evaluateMember(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
   const membership = draft.view.membership(key);
   if (membership === undefined) return false;
   const { release, member } = membership;
   if (!isOpen(release) || member.isDone) return false;
+  if (isReleaseFailing(release)) return followFailure(draft, service, membership);
   // Stopping the service that has failed, as a restore of its data does, is no recovery.
   const isStoppedFailure = release.failedService === member.name && service.spec.isStopped;
   if (isStoppedFailure && isAtRelease(service, member)) return false;
   if (isDone(draft, service, member)) {
-    draft.finishMember(key);
+    // The new version of an idle service or a schedule may start at any time from now.
+    if (!findAwaitedSave(draft, service, { service: key, slot: 1 }, "start"))
+      draft.finishMember(key);
     return false;
   }
   if (release.outcome !== "active") return false;
-  const hasOwnFailure = hasFailed(draft, service, membership);
+  const hasOwnFailure =
+    lacksRestorePoint(release, member.name) || hasFailed(draft, service, membership);
   if (!hasOwnFailure && !followsFailedRun(service, release)) return false;
+  if (awaitsData(draft, service, membership)) return true;
   const failure = planFailure(draft, service, membership);
   const goesBack = failure.revert.length > 0;
   if (hasOwnFailure || goesBack) draft.failRelease(failure);
   return goesBack;
+}
+
+/** Defers a failure if the data could go back with the whole release. Returns whether it did. */
+function awaitsData(draft: PlanDraft, failed: Service, membership: Membership): boolean {
+  const { release } = membership;
+  if (isReleaseFailing(release)) return !isDataSettled(draft, failed.spec.namespace, release);
+  if (!mayReturnData(release)) return false;
+  const { revert, exceptions } = planFailure(draft, failed, membership, { assumesReturn: true });
+  const names = [failed.spec.name, ...(release.data?.services ?? [])];
+  if (exceptions.length > 0 || !new Set(names).isSubsetOf(new Set(revert))) return false;
+  draft.reportData(serviceKeyOf(failed.spec), "failed");
+  return true;
+}
+
+/** Holds a member of a release whose failure was deferred, and then lets that take its course. */
+function followFailure(draft: PlanDraft, service: Service, { release, member }: Membership) {
+  const { namespace } = service.spec;
+  const { services = [], failedService = member.name } = release.data ?? {};
+  if (!isDataSettled(draft, namespace, release)) {
+    const isHeld = services.includes(member.name) && isAtRelease(service, member);
+    if (isHeld) holdWhileFailing(draft, serviceKeyOf(service.spec), service);
+    return isHeld;
+  }
+  // The service that failed may have been removed since.
+  const failed = draft.view.service(serviceKey(namespace, failedService)) ?? service;
+  const key = serviceKeyOf(failed.spec);
+  const own = { release, member: draft.view.membership(key)?.member ?? member };
+  if (failed === service && !isJobMode(failed.spec.mode) && mayFailRelease(draft, failed, own))
+    failRollout(draft, key, failed);
+  else draft.failRelease(planFailure(draft, failed, own));
+  return true;
 }
 
 /** Whether a migration was deployed without knowing that its run before would fail. */
@@ -74,6 +119,7 @@ function followsFailedRun(job: Service, { awaits = [] }: Release): boolean {
 export function failRollout(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const membership = draft.view.membership(key);
   if (membership && mayFailRelease(draft, service, membership)) {
+    if (awaitsData(draft, service, membership)) return;
     const failure = planFailure(draft, service, membership);
     draft.failRelease(failure);
     if (failure.revert.includes(service.spec.name)) return;
@@ -216,7 +262,12 @@ type Candidate = {
 };
 
 /** Chooses the members that go back. None do in a first deploy, which has nothing to go back to. */
-function planFailure(draft: PlanDraft, failed: Service, { release }: Membership): ReleaseFailure {
+function planFailure(
+  draft: PlanDraft,
+  failed: Service,
+  { release }: Membership,
+  { assumesReturn = false } = {},
+): ReleaseFailure {
   const { namespace } = failed.spec;
   const changed: Candidate[] = [];
   for (const member of release.cause === "rollback" ? [] : release.members) {
@@ -225,7 +276,10 @@ function planFailure(draft: PlanDraft, failed: Service, { release }: Membership)
     const isTakenOver = draft.view.membership(key)?.release !== release;
     const isChanged = member.previous !== member.revision || member.previousSettings !== undefined;
     if (service === undefined || isTakenOver || !isChanged) continue;
-    const obstacle = findException(draft, service, { release, member }, service !== failed);
+    const isReturned = assumesReturn && release.data?.services.includes(member.name);
+    const hasRun = isReturned ? false : hasRunOnPresentData(release, member.name);
+    const evidence = { hasRun, mayNotHaveBegun: service !== failed && !hasRun };
+    const obstacle = findException(draft, service, { release, member }, evidence);
     changed.push({ service, member, obstacle });
   }
   const unproven = changed.filter(({ member, obstacle }) => obstacle && !member.isDone);
@@ -276,13 +330,17 @@ function findException(
   draft: PlanDraft,
   service: Service,
   { release, member }: Membership,
-  mayNotHaveBegun: boolean,
+  {
+    hasRun,
+    mayNotHaveBegun,
+  }: { readonly hasRun: boolean | undefined; readonly mayNotHaveBegun: boolean },
 ): ReleaseException | undefined {
   if (!isAtRelease(service, member)) return "changed";
   if (isJobMode(service.spec.mode) || member.previous === member.revision) return undefined;
   if (mayNotHaveBegun && !hasBegun(draft, serviceKeyOf(service.spec), member)) return undefined;
-  const obstacle = findRollbackObstacle(draft, service, member);
-  return obstacle ?? (hasUpgradedOrphan(draft, service, release) ? "database" : undefined);
+  const obstacle = findRollbackObstacle(draft, service, member, hasRun);
+  if (obstacle !== undefined || hasRun === false) return obstacle;
+  return hasUpgradedOrphan(draft, service, release) ? "database" : undefined;
 }
 
 /** Whether a database has run a new image on the data of one that it replaces under another name. */

@@ -15,10 +15,12 @@ import type { ReleaseMember } from "../../model/state/releases/release-record.ts
 import type { PlanDraft } from "../plan-draft.ts";
 import { wasNotStarted } from "../stop-reasons.ts";
 
+/** `isKnownToHaveRun` overrides what the tasks suggest about the present data. */
 export function findRollbackObstacle(
   draft: PlanDraft,
   service: Service,
   member?: ReleaseMember,
+  isKnownToHaveRun?: boolean,
 ): ReleaseException | undefined {
   if (activeRolloutSpec(service).failureAction !== "rollback") return "failure_action";
   const previous = member ? member.previous : templatesBefore(service)[0]?.[0];
@@ -31,6 +33,7 @@ export function findRollbackObstacle(
   const hasNewImage = (revision: number) =>
     !imagesOf(service.templates.get(revision) ?? old).isSubsetOf(imagesOf(old));
   if (!hasNewImage(service.revision)) return undefined;
+  if (isKnownToHaveRun !== undefined) return isKnownToHaveRun ? "database" : undefined;
   const tasks = draft.view.committedTasks(serviceKeyOf(service.spec));
   const hasRun = tasks.some(
     (task) =>

@@ -44,7 +44,7 @@ export function findStopBlocker(
 ): PendingReplica | undefined {
   const forData =
     findAwaitedDataCheck(draft.view, service, slot) ??
-    findAwaitedRestorePoint(draft, service, slot);
+    findAwaitedRestorePoint(draft, service, slot, "stop");
   if (slot.leaving.every(({ task }) => isExpendable(draft, service, task))) return forData;
   return (
     findUnfinishedMove(draft, service, slot) ??

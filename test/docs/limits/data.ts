@@ -1,5 +1,6 @@
 import { maxBackupBytes } from "../../../src/client/backup/backup-format.ts";
 import { maxBytes as maxSyncedBytes } from "../../../src/client/backup/backup-synced-files.ts";
+import { maxReserveBytes } from "../../../src/features/backups/io/release-data/point-store.ts";
 import { maxBytes as maxValueBytes } from "../../../src/features/kubernetes/values/content.ts";
 import {
   maxQueueBytes,
@@ -27,6 +28,11 @@ import {
 } from "../../../src/model/state/backups/replaced-data.ts";
 import { maxClaimsPerSet } from "../../../src/model/state/claims/claims.ts";
 import { maxPoolsPerNode } from "../../../src/model/state/replication/replication-report.ts";
+import {
+  maxPlainCopyBytes,
+  maxRestorePoints,
+  restorePointMaxAgeMs,
+} from "../../../src/model/state/restore-points/records.ts";
 
 const count = (value: number) => value.toLocaleString("en-US");
 
@@ -52,6 +58,18 @@ export const limits: readonly (readonly [what: string, limit: string])[] = [
   [
     "Data that restores have replaced, for each volume",
     `${maxReplacedCopies} copies, each for ${formatDuration(replacedDataKeptMs)}`,
+  ],
+  [
+    "Restore points of releases, for each volume",
+    `${maxRestorePoints}, each for ${formatDuration(restorePointMaxAgeMs)}`,
+  ],
+  [
+    "Volume that is copied for a restore point",
+    `${count(maxEntries)} files, and ${formatBytes(maxPlainCopyBytes)} on a disk without reflinks`,
+  ],
+  [
+    "Free space below which a node deletes its restore points",
+    `${formatBytes(maxReserveBytes)}, or a tenth of a smaller disk`,
   ],
   ["Shortest retention of backups", formatDuration(minBackupKeepMs)],
   [

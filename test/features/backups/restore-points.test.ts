@@ -12,9 +12,10 @@ import { FakeProject } from "../../scheduler/fake-project.ts";
 
 const dayMs = 86_400_000;
 
-/** A database whose update waits for a backup, and the controller on the node of its data. */
+/** A database whose update waits for a backup, as one outside a release does, and the controller on the node of its data. */
 function startUpdate(tag: string) {
   const shop = new FakeProject();
+  shop.state = { ...shop.state, rules: 10 };
   const volumes = 'volumes: ["data:/var/lib/mysql"]';
   shop.submit(putSecret(spec.secret));
   shop.submit(update({ kind: "configure", spec, data: { isOn: true } }));
@@ -82,7 +83,7 @@ t.test("the backup from before a failed update outlasts all later ones", async (
     ...each,
     status,
     success,
-    restored: [],
+    spared: [],
   }));
   const series = { volume: "shop_data", replica: "1", ...status };
   const backups = Array.from({ length: 10 }, (_, day) => {

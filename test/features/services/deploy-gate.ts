@@ -10,10 +10,14 @@ import { DeployGate } from "../../../src/node/consensus/deploy-gate.ts";
 export function createDeployGate(
   facts: ProtectionDeps["facts"],
   checkStorageSupport: ProtectionDeps["checkStorageSupport"] = async () => ({ repositories: {} }),
-  nodes: Partial<Pick<ReviewDeps, "findFiles" | "checkSuccessor">> = {},
+  nodes: Partial<Pick<ReviewDeps, "findFiles" | "checkSuccessor" | "assessData">> = {},
 ): DeployGate {
   const gate = new DeployGate({ get: () => facts().state });
-  const silent = { findFiles: async () => new Map(), checkSuccessor: async () => null };
+  const silent = {
+    findFiles: async () => new Map(),
+    checkSuccessor: async () => null,
+    assessData: async () => [],
+  };
   const deps = { facts, checkStorageSupport, clock: systemClock, ...silent, ...nodes };
   gate.attach(createDeployReview(deps));
   return gate;

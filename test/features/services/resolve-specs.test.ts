@@ -26,7 +26,7 @@ async function resolveAt(rules: number) {
     pinImage: async () => undefined,
     isPortTaken: async () => false,
   };
-  const specs = await resolveSpecs(deps, manifest.services, { signal });
+  const specs = await resolveSpecs(deps, manifest.services, { signal, isDryRun: false });
   return specs.map(({ mode, update }) => [mode.kind, update.waitsForRoom]);
 }
 

@@ -10,6 +10,7 @@ import {
   scalingVersion,
 } from "../../../src/model/state/index.ts";
 import { findObject, recordsOf } from "../../../src/model/state/objects/stored-object.ts";
+import { releasesOf } from "../../../src/model/state/releases/release.ts";
 import { groupForVolume } from "../../../src/model/state/replication/groups.ts";
 import {
   recordResultFailure,
@@ -76,7 +77,7 @@ type Script = {
   readonly [Kind in Command["kind"]]: (
     state: ClusterState,
     latest: () => ClusterState,
-  ) => Iterable<Omit<CommandOf<Kind>, "kind">>;
+  ) => Iterable<Omit<CommandOf<Kind>, "kind"> | CommandOf<"put_services">>;
 };
 
 /**
@@ -509,6 +510,24 @@ const script: Script = {
     ] as const;
     return results.map((result) => ({ name: volume, nodeId: first, result }));
   },
+  *record_release_data({ services }, latest) {
+    const { spec } = services.get(db) ?? { spec: serviceSpec() };
+    const specs = [{ ...spec, template: { ...spec.template, image: "mariadb:12" } }];
+    yield { kind: "put_services", specs, nowMs };
+    const id = "p1";
+    const data = [{ volume, nodeId: first, service: db, slot: 1, kind: "copy", id }] as const;
+    const changes = [
+      { step: "begin", id },
+      { step: "failed", id, error: "The disk is full." },
+      { step: "staged", id },
+      { step: "saved", id, atMs: nowMs, data, unsaved: [], isIdle: true },
+      { step: "witness", nodeId: first, effect: "ran" },
+      { step: "not_returned", error: "The copy is gone." },
+    ] as const;
+    const releaseIndex = releasesOf(latest(), namespace).at(-1)?.index ?? 0;
+    for (const change of changes) yield { namespace, releaseIndex, change };
+  },
+  drop_restore_point: () => [{ namespace, id: "p1" }],
   mark_storage: () => [{ name: volume, nodeId: first, isMissing: true }],
   mark_read_path: () =>
     (["present", "missing", "abandoned"] as const).map((status) => ({

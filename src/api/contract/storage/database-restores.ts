@@ -65,6 +65,8 @@ export const routes = {
     body: restoreBodySchema.extend({
       /** The path names a namespace or a service's key, and all its data is restored. */
       scope: z.enum(["project", "service"]).optional(),
+      /** Returns a project to this release, with the data that its later releases have saved. */
+      release: z.int().positive().optional(),
       /** Fills this existing volume, or the data of this namespace, instead. */
       as: dataName.optional(),
       /** The `id` of each of the plan's `data`. Another plan is refused. */
@@ -129,7 +131,8 @@ export const routes = {
   removeReplacedData: {
     method: "DELETE",
     path: "/v1/volumes/:volume/replaced/:id",
-    summary: "Delete the data of a volume that a restore has replaced and kept",
+    summary:
+      "Delete the data of a volume that a restore has replaced and kept, or a restore point that has it",
     params: params.extend({ id: snapshotId }),
     response: z.object({}),
   },

@@ -36,6 +36,10 @@ const recordViewSchema = z.object({
   replaced: z
     .array(z.object({ id: z.string(), node: z.string(), atMs: z.number(), untilMs: z.number() }))
     .optional(),
+  /** What releases have saved, oldest first. A restore from its `id` brings it back. */
+  restorePoints: z
+    .array(z.object({ id: z.string(), node: z.string(), atMs: z.number(), release: z.int() }))
+    .optional(),
   /** The backups of its data on each node. */
   coverage: z.array(coverageRowSchema.omit({ repository: true })),
 });

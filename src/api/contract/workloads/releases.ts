@@ -51,6 +51,14 @@ export const releaseViewSchema = z.object({
   isRestorable: z.boolean(),
   /** The release is restorable, and a rollback to it would change nothing. */
   isCurrent: z.literal(true).optional(),
+  /** For a restorable release on whose data a later version has run: whether that data can return. */
+  hasData: z.boolean().optional(),
+  /** The volumes of which it has taken no restore point. */
+  unsaved: z.array(z.string()).optional(),
+  /** It has failed, and its data has gone back too. */
+  isDataReturned: z.literal(true).optional(),
+  /** If it has failed and its version has run on the present data: the way back, as sentences. */
+  dataRemedy: z.string().optional(),
   /** The services that it changed. */
   services: z.array(memberViewSchema),
   /** The services that it removes if it succeeds. */
@@ -64,6 +72,8 @@ const rolledBackSchema = reviewedSchema.extend({
   target: z.number().optional(),
   /** The newest release, if the cluster has rolled it back already. Nothing is changed then. */
   undone: z.number().optional(),
+  /** With `withData`: a later version has run on the data, so a restore has to do the rollback. */
+  needsRestore: z.literal(true).optional(),
   /** The databases that stay on a newer image, each with the revision that the target had. */
   databases: z.array(z.object({ name: z.string(), revision: z.number().optional() })),
   /** The services that 0.6 has removed since, which do not come back. */
@@ -93,6 +103,8 @@ export const routes = {
       /** By default, the last release that succeeded before the newest one. */
       to: z.int().positive().optional(),
       dryRun: z.boolean().default(false),
+      /** Changes nothing if there is data to return, for which `beginRestore` takes the `target`. */
+      withData: z.literal(true).optional(),
       /** Confirms the `cautions` of the rollback. One that has any is refused otherwise. */
       isConfirmed: z.literal(true).optional(),
     }),

@@ -94,6 +94,8 @@ export const serviceViewSchema = z.object({
       /** Whether this service has completed its part. */
       isDone: z.boolean(),
       failedService: z.string().optional(),
+      /** A service has failed, and the release ends once its data has gone back, if it can. */
+      isFailing: z.literal(true).optional(),
       /** The service is stopped because the project went back to a release without it. */
       isLeftOut: z.literal(true).optional(),
     })

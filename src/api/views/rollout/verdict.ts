@@ -133,11 +133,13 @@ function checkPending(
   // A job has its own retry limit, and its run reports the failure.
   if (job === null && has("backing_off")) return { reason: "BackingOff" };
   // An ordinal that waits for a lower one is part of a normal start, a budget of a drain, and
-  // another member's turn or a database's backup of an update.
+  // another member's turn or a restore point of an update.
   const pending = slots
     .filter(
       ({ reason }) =>
-        !["disruption_budget", "awaiting_member", "saving_data"].includes(reason ?? ""),
+        !["disruption_budget", "awaiting_member", "saving_data", "returning_data"].includes(
+          reason ?? "",
+        ),
     )
     .filter(
       ({ cause, reason }) =>

@@ -15,6 +15,7 @@ import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 type Options = QueueFlags &
   YesFlag & {
     readonly to?: string;
+    readonly data?: true;
     readonly dryRun?: boolean;
     readonly detach?: boolean;
     readonly force?: true;
@@ -24,12 +25,12 @@ type Options = QueueFlags &
 export async function rollBack(
   session: Session,
   text: string,
-  { to, dryRun, detach, force, yes, ...flags }: Options,
+  { to, data, dryRun, detach, force, yes, ...flags }: Options,
 ): Promise<void> {
-  if (dryRun)
+  if (dryRun || data)
     throw new CliError(
       "usage",
-      "--dry-run is only for a project. Leave out the flag or the service.",
+      `${data ? "--data" : "--dry-run"} is only for a project. Leave out the flag or the service.`,
     );
   const service = await resolveService(session, text);
   const { namespace, name, rollout } = service;

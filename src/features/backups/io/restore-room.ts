@@ -118,10 +118,14 @@ export async function canLink(from: string, to: string): Promise<boolean> {
 /** Checks for room in the directory `to`. */
 export async function requireRoomForCopy(
   deps: BackupDeps,
-  { from, to }: { readonly from: string; readonly to: string },
+  {
+    from,
+    to,
+    offer = deleteFirstOffer,
+  }: { readonly from: string; readonly to: string; readonly offer?: string },
   options: Abortable,
 ): Promise<void> {
-  await requireSpace(deps, to, await measure([from], [], options), deleteFirstOffer);
+  await requireSpace(deps, to, await measure([from], [], options), offer);
 }
 
 /** Whether a disk has less than running services need. */

@@ -12,6 +12,7 @@ import { serveBackups } from "./backup-peers.ts";
 import { databaseRestoreHandlers } from "./databases/restore-handlers.ts";
 import type { NodeBackups } from "./node-backups.ts";
 import { noteReplacedData } from "./note-replaced-data.ts";
+import { startReleaseData } from "./release-data/start-release-data.ts";
 import { volumeBackupHandlers } from "./volume-backup-handlers.ts";
 
 /** A backup may start up to this late. */
@@ -73,7 +74,9 @@ export function startBackups(deps: BackupDeps) {
     }),
   );
   const context = { ...deps, backups: serveBackups(deps, load) };
+  const { assess } = running.use(startReleaseData(context));
   return {
+    assessData: assess,
     handlers: {
       ...bindHandlers(volumeBackupHandlers, context),
       ...bindHandlers(databaseRestoreHandlers, context),

@@ -1,12 +1,10 @@
 // Finds the services that a restore has to stop, and the migrations that it has to repeat.
 
 import { serviceKey } from "../../../lib/index.ts";
-import { isDatabase } from "../../../model/spec/database.ts";
-import { refersTo } from "../../../model/spec/host-references.ts";
-import { isJobMode, type ServiceSpec } from "../../../model/spec/index.ts";
-import { networksOf, podAttachments } from "../../../model/spec/network/network-names.ts";
+import { isJobMode } from "../../../model/spec/index.ts";
 import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { Restore } from "../../../model/state/backups/restore-record.ts";
+import { mayConnect } from "../../../model/state/databases/may-connect.ts";
 import { isServiceComplete } from "../../../model/state/finished-work.ts";
 import {
   allStorageMounts,
@@ -31,31 +29,6 @@ export function listUsers(state: ClusterState, store: Store): readonly Service[]
     if (!isServer || needed.includes(other)) return false;
     return services.some(({ spec }) => mayConnect(state, other.spec, spec));
   });
-}
-
-/**
- * A host name is often in a secret, a file or the image. So within the namespace, every service that
- * can reach the database counts, except for other databases.
- */
-function mayConnect(state: ClusterState, client: ServiceSpec, database: ServiceSpec): boolean {
-  const shared = networksOf(client).intersection(networksOf(database));
-  if (client.namespace === database.namespace) {
-    const isDependent = client.dependsOn?.some(({ service }) => service === database.name) ?? false;
-    const isBystander = shared.size === 0 || isDatabase(client.template);
-    return isDependent || refersTo(client, database) || !isBystander;
-  }
-  const { environment, command = [] } = client.template;
-  const hosts = [...command, ...Object.values(environment)].flatMap((text) =>
-    text.split(/[^\w.-]+/),
-  );
-  const isQualified = hosts.some((host) => {
-    const [name = "", namespace] = host.split(".");
-    return name.startsWith(database.name) && namespace === database.namespace;
-  });
-  // All pods have one network in common, on which short names do not resolve.
-  const hasNetwork = [...shared].some((network) => network !== podAttachments[0]?.name);
-  const hasOwn = state.services.has(serviceKey(client.namespace, database.name));
-  return isQualified || (hasNetwork && !hasOwn && refersTo(client, database));
 }
 
 /** What some services depend on, directly or not. Each comes after its own dependencies. */

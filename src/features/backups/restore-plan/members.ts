@@ -71,12 +71,15 @@ export function findStore(state: ClusterState, subject: Subject): StoreOfVolume 
 /** The store of any data. The services of all but `servers` are its clients. */
 export function buildStore(
   state: ClusterState,
-  { data, scope }: Pick<Restore, "data" | "scope">,
+  { data, scope, release }: Pick<Restore, "data" | "scope" | "release">,
   servers: readonly (ServiceKey | undefined)[],
 ): Store {
   const services = [...new Set(servers)].flatMap((key) => (key && state.services.get(key)) ?? []);
   const volumes = data.map(({ volume }) => recordNameOf(state, volume));
-  return { isServer: services.length > 0, services, volumes, project: projectOfRestore({ scope }) };
+  // The data of a release concerns only the services that use it.
+  const isOfRelease = release !== undefined || data.some(({ point }) => point !== undefined);
+  const project = isOfRelease ? undefined : projectOfRestore({ scope });
+  return { isServer: services.length > 0, services, volumes, project };
 }
 
 /** The store of a restore as it is deployed now. Undefined if a database no longer has its volume. */

@@ -4,9 +4,13 @@ import { ApiError } from "../../../api/contract/index.ts";
 import { withoutPin } from "../../../model/spec/index.ts";
 import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
-import { listRestorePoints } from "../../../model/state/databases/format-restore.ts";
+import {
+  findRevisionOf,
+  listRestorePoints,
+} from "../../../model/state/databases/format-restore.ts";
 import { templatesBefore } from "../../../model/state/fsm/apply-rollback.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
+import { findRestorePoint } from "../../../model/state/restore-points/progress.ts";
 
 /**
  * The copy that an update has saved undoes that update. Any other data from before a failed update
@@ -27,6 +31,16 @@ export function planRevision(state: ClusterState, service: Service, data: Restor
     "conflict",
     `${withoutPin(image)} has written this data, but ${key} has no revision with that image any more. Get the files with --as NAME, and deploy that image on the new volume.`,
   );
+}
+
+/** The data of a release's restore point comes back with the image that wrote it, if that is known. */
+export function planPointRevision(state: ClusterState, service: Service, data: RestoredData) {
+  const image = findRestorePoint(state, data.point)?.data.find(
+    (saved) => saved.service === data.service && saved.use,
+  )?.use?.image;
+  if (image === undefined || image === findServer(service.spec)?.image) return undefined;
+  const to = findRevisionOf(service, image);
+  return to === undefined ? undefined : { from: service.revision, to, image };
 }
 
 /** Replaced data comes back with the revision that wrote it, if its restore has left that one. */

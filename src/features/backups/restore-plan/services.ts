@@ -6,7 +6,7 @@ import { isHalted } from "../../../model/spec/service-queries.ts";
 import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
 import type { ReplacedData } from "../../../model/state/backups/replaced-data.ts";
 import type { Restore, RestoredData } from "../../../model/state/backups/restore-record.ts";
-import { nameOfRestore } from "../../../model/state/backups/restores.ts";
+import { nameOfRestore, returnsImages } from "../../../model/state/backups/restores.ts";
 import {
   type ClusterState,
   nodeName,
@@ -24,7 +24,7 @@ import {
   planMigrations,
 } from "./clients.ts";
 import { findRecordedStore, type Store } from "./members.ts";
-import { planReturn, planRevision } from "./revision.ts";
+import { planPointRevision, planReturn, planRevision } from "./revision.ts";
 
 type Scope = {
   readonly data: readonly RestoredData[];
@@ -33,13 +33,17 @@ type Scope = {
   readonly isCopy: boolean;
   /** For an undo, the data that it brings back. */
   readonly replaced?: readonly ReplacedData[] | undefined;
+  /** The migrations go back with the services, so none runs again. */
+  readonly returnsImages?: boolean;
 };
 
 export function planServices(state: ClusterState, store: Store, scope: Scope) {
   const { data, within, isCopy } = scope;
   const { users, partners, clients, hasForeignUsers } = classifyUsers(state, store, within);
   const sinceMs = isCopy ? 0 : timeOfData(data);
-  const { repeated, skipped } = planMigrations(state, store, { sinceMs, users });
+  const { repeated, skipped } = scope.returnsImages
+    ? { repeated: [], skipped: [] }
+    : planMigrations(state, store, { sinceMs, users });
   const databases = store.services.map((service) => {
     const revision = chooseRevision(state, service, scope);
     return { ...toHeld(service), ...(revision && { revision }) };
@@ -62,6 +66,8 @@ export function planServices(state: ClusterState, store: Store, scope: Scope) {
 
 function chooseRevision(state: ClusterState, service: Service, { data, isCopy, replaced }: Scope) {
   const key = serviceKeyOf(service.spec);
+  const saved = data.find((restored) => restored.service === key && restored.point);
+  if (saved !== undefined) return planPointRevision(state, service, saved);
   if (replaced !== undefined)
     return planReturn(service, replaced.find((kept) => kept.service === key)?.revision);
   if (isCopy) return undefined;
@@ -91,7 +97,7 @@ export function replanServices(
       ...restore.clients.filter(({ key }) => state.services.has(key)),
       ...selectNew(clients),
     ],
-    migrations: planMigrations(state, store, period).repeated,
+    migrations: returnsImages(restore) ? [] : planMigrations(state, store, period).repeated,
   };
 }
 

@@ -9,6 +9,7 @@ import { type ClusterState, nodeName } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { buildStore } from "./members.ts";
 import { listProjectData } from "./project-data.ts";
+import { planReleaseReturn } from "./release-data.ts";
 
 type Request = {
   /** A volume or, with `isScope`, a namespace or a service's key. */
@@ -21,10 +22,12 @@ type Request = {
 export function planUndo(state: ClusterState, request: Request) {
   const { replaced, scope } = selectReplacedData(state, request);
   if (replaced.length === 0) return undefined;
-  const data = replaced.map((kept) => toRestoredData(state, kept));
+  const data = replaced.map((kept) => toUndoData(state, kept));
   const servers = replaced.filter(({ isServer }) => isServer).map(({ service }) => service);
-  const store = buildStore(state, { data, scope }, servers);
-  const others = scope === undefined ? [] : listProjectData(state, scope);
+  const release = planReleaseReturn(state, scope ?? "", replaced[0]?.release);
+  const store = buildStore(state, { data, scope, release }, servers);
+  // A release changes only some data of its project.
+  const others = scope === undefined || release ? [] : listProjectData(state, scope);
   const pooled = data.flatMap(({ volume, group }) =>
     group === undefined ? [] : (groupOfVolume(state, volume)?.volumes ?? []),
   );
@@ -37,7 +40,7 @@ export function planUndo(state: ClusterState, request: Request) {
     staying && `nothing is kept of ${staying}, which stays as it is`,
     selectOthers(pooled) && `${selectOthers(pooled)} will go back with it`,
   ];
-  return { store, data, scope, replaced, warnings: warnings.filter(Boolean) };
+  return { store, data, scope, replaced, release, warnings: warnings.filter(Boolean) };
 }
 
 /** One volume of a project comes back with the other data of its service, such as a database's log. */
@@ -47,14 +50,15 @@ function selectReplacedData(state: ClusterState, { name, isScope, id }: Request)
   const named = all.find(({ volume }) => volumes.includes(volume));
   if (named === undefined) return { replaced: [], scope: undefined };
   const project = projectOfRestore(named);
-  const isPart = project !== undefined && !(isScope && name === project);
+  const isWhole = named.release !== undefined || (isScope && name === project);
+  const isPart = project !== undefined && !isWhole;
   const others = all.filter(
     (replaced) => replaced !== named && (!isPart || replaced.service === named.service),
   );
   return { replaced: [named, ...others], scope: isPart ? undefined : named.scope };
 }
 
-function toRestoredData(state: ClusterState, replaced: ReplacedData): RestoredData {
+export function toUndoData(state: ClusterState, replaced: ReplacedData): RestoredData {
   const { id, volume, node, service, slot, atMs, group, keptSnapshot } = replaced;
   const pool = groupOfVolume(state, volume);
   // A snapshot follows its pool to other nodes, whereas files stay where they were replaced.

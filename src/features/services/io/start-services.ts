@@ -24,7 +24,7 @@ export function startServices(
     ApplyDeps,
     "facts" | "change" | "hasQueuedChanges" | "pinImage" | "findPlatformImages"
   > &
-    Pick<ReviewDeps, "checkStorageSupport" | "findFiles" | "checkSuccessor"> &
+    Pick<ReviewDeps, "checkStorageSupport" | "findFiles" | "checkSuccessor" | "assessData"> &
     Pick<Scheduling, "pending"> & { readonly keepClaims: KeepClaims },
 ) {
   const { state, observations, runtime, clock } = context;

@@ -3,7 +3,9 @@
 import type { Abortable } from "../../../lib/index.ts";
 import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
+import { listAwaitingSave } from "../../../model/state/restore-points/progress.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
+import type { DataNodes } from "../../backups/release-data/save-steps.ts";
 import { foreignOwnerNotices } from "../foreign-owners.ts";
 import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
 import { collectStorageNotices } from "../storage-notices.ts";
@@ -25,6 +27,7 @@ import { reviewStopFirst } from "./review-stop-first.ts";
 export type ReviewDeps = ProtectionDeps & {
   readonly findFiles: FindFiles;
   readonly checkSuccessor: CheckSuccessor;
+  readonly assessData: DataNodes["assess"];
 };
 
 type Reviewer = (
@@ -37,6 +40,7 @@ const reviewers: readonly Reviewer[] = [
   reviewPlatforms,
   reviewDatabases,
   reviewAbandonedData,
+  reviewRestorePoints,
   reviewStorage,
   reviewStores,
   reviewProtection,
@@ -117,6 +121,16 @@ async function reviewDatabases(
     (await checks.checkSuccessors(change, checkSuccessor, options));
   if (message === undefined) return toWarnings(checks.describeUnsavedUpdates(change));
   return [{ kind: "error", code: "conflict", message, isFinal: true }];
+}
+
+async function reviewRestorePoints(
+  change: ProposedChange,
+  deps: ReviewDeps,
+  options: Abortable,
+): Promise<readonly Finding[]> {
+  if (listAwaitingSave(change.after).length === 0 && !change.commands.some(isRollback)) return [];
+  const { reviewLeftData, reviewUnsavedData } = await import("./review-restore-points.ts");
+  return [...reviewLeftData(change), ...(await reviewUnsavedData(change, deps, options))];
 }
 
 async function reviewStores(

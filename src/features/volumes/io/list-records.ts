@@ -10,6 +10,7 @@ import {
   compareText,
   locationNodeName,
   memberStatus,
+  nodeName,
   perNodeSlot,
   recordNameOf,
   type StorageLocation,
@@ -37,6 +38,16 @@ export function listRecords(context: VolumeContext) {
   const replaced = Map.groupBy(listReplacedData(state), ({ volume }) =>
     recordNameOf(state, volume),
   );
+  const saved = (state.restorePoints ?? []).flatMap(({ id, atMs, release, data }) =>
+    data.map(({ volume, nodeId }) => ({
+      volume,
+      id,
+      atMs,
+      release,
+      node: nodeName(state, nodeId),
+    })),
+  );
+  const points = Map.groupBy(saved, ({ volume }) => recordNameOf(state, volume));
   // Shared storage and scratch space may have no record.
   const unrecorded = rows
     .filter(({ name }) => !storageOf(state).has(name))
@@ -67,6 +78,9 @@ export function listRecords(context: VolumeContext) {
         replaced: replaced
           .get(name)
           ?.map(({ id, node, atMs, untilMs }) => ({ id, node, atMs, untilMs })),
+      }),
+      ...(points.has(name) && {
+        restorePoints: points.get(name)?.map(({ volume: _volume, ...point }) => point),
       }),
       coverage: coverage.get(name) ?? [],
     }));

@@ -11,14 +11,13 @@ import {
   findRestoreHoldingBackups,
   findRestoreOfData,
 } from "../../../model/state/backups/restores.ts";
+import { hasTaskEnded } from "../../../model/state/has-task-ended.ts";
 import {
   type Command,
   definitionsOfVolume,
   fullTaskName,
   nodeName,
-  type Observations,
   recordNameOf,
-  statusOf,
   type Task,
   tasksWithVolumes,
   type VolumeLock,
@@ -172,18 +171,6 @@ export class VolumeLocks {
     if (outcome.kind === "rejected") throw rejectionError(outcome);
     await whenCell(this.#deps.state, ({ index }) => index >= outcome.index, options);
   }
-}
-
-/** Whether a task's node has confirmed that it has no running container, and will start none. */
-export function hasTaskEnded(observations: Observations, task: Task): boolean {
-  const report = observations.reports.get(task.nodeId);
-  if (report === undefined || report.isEngineSilent) return false;
-  const hasAppliedStop =
-    task.result !== undefined || report.appliedIndex >= (task.stoppedAtIndex ?? Infinity);
-  return (
-    hasAppliedStop &&
-    ["completed", "failed", undefined].includes(statusOf(observations, task)?.phase)
-  );
 }
 
 /** Returns the tasks that should be running with any of these volumes. */

@@ -60,6 +60,7 @@ export function admit(
   switch (command.kind) {
     case "put_services":
       return (
+        (command.endsRestore && checkRestore(tenant, command.endsRestore)) ??
         firstDenial(command.remove ?? [], (key) => checkService(tenant, key)) ??
         firstDenial(command.rerun ?? [], (key) => checkService(tenant, key)) ??
         firstDenial(command.values ?? [], (value) => checkValueChange(tenant, value)) ??
@@ -111,6 +112,8 @@ export function admit(
       return checkRestore(tenant, command.restore);
     case "drop_replaced_data":
       return checkStorage(tenant, command.volume);
+    case "drop_restore_point":
+      return checkNamespace(tenant, command.namespace);
     case "lock_volumes":
       return firstDenial(command.lock.volumes, (name) => checkStorage(tenant, name));
     case "update_volume_group":

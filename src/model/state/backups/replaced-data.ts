@@ -27,6 +27,8 @@ export type ReplacedData = Pick<
   /** The revision that wrote it, if the restore has left that revision. */
   readonly revision?: number;
   readonly use?: DatabaseUse;
+  /** The release that wrote it, if the restore has left that release. */
+  readonly release?: number;
 };
 
 export type ReplacedDataKey = Pick<ReplacedData, "id" | "volume" | "node">;
@@ -59,7 +61,9 @@ export function isSameReplacedData(a: ReplacedDataKey, b: ReplacedDataKey): bool
 /** Whether a restore brings this data back. */
 export function bringsBack({ undoes, data }: Restore, replaced: ReplacedDataKey): boolean {
   if (undoes !== replaced.id) return false;
-  return data.some(({ volume, node }) => volume === replaced.volume && node === replaced.node);
+  return data.some(
+    ({ volume, node, point }) => !point && volume === replaced.volume && node === replaced.node,
+  );
 }
 
 /** Such data must stay, even if it has expired or its disk is full. */

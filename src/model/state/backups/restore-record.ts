@@ -40,6 +40,8 @@ const restoredDataSchema = z.object({
   repository: name.optional(),
   id: z.string().max(64),
   atMs: z.number(),
+  /** The id of the restore point that has this copy, snapshot or backup. */
+  point: z.string().max(32).optional(),
   /** It is a cache or a queue without a backup, and starts empty. Its `id` is empty. */
   isEmptied: flag,
   /** It had data when the restore began. */
@@ -89,6 +91,10 @@ export const restoreSchema = z.object({
   scope: name.optional(),
   /** The id of the earlier restore whose replaced data it brings back. */
   undoes: name.optional(),
+  /** The project returns to the release `to` when it ends. An undo returns it to `from`. */
+  release: z.object({ to: z.int().positive(), from: z.int().positive().optional() }).optional(),
+  /** The leader has begun it for a failed release, whose services go back afterwards. */
+  isAutomatic: flag,
   /** How long the data that it replaces is kept afterwards. Absent if that is deleted. */
   keepMs: z.number().positive().optional(),
   /** It backs up the present data and deletes it before the download, since both do not fit. */

@@ -37,6 +37,16 @@ export function findRestoreHoldingBackups(state: WithRestores, name: string): Re
   return restore?.phase === "saving" ? undefined : restore;
 }
 
+/** Whether the services get their earlier versions after it, so that none runs to check its data. */
+export function returnsImages({ release, isAutomatic }: Pick<Restore, "release" | "isAutomatic">) {
+  return release !== undefined || isAutomatic === true;
+}
+
+/** Whether data comes from the files that its node has copied for a restore point. */
+export function isPointCopy({ point, repository, group }: RestoredData): boolean {
+  return point !== undefined && repository === undefined && group === undefined;
+}
+
 /** A pool grows instead, and a cache needs no download. */
 export function isDeletedFirst({ deletesFirst }: Restore, data: RestoredData): boolean {
   if (!deletesFirst || !data.hadData) return false;

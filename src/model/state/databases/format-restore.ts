@@ -4,7 +4,11 @@ import { formatIsoTime } from "../../../lib/format-time.ts";
 import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
 import { compareFileFormats } from "../../spec/database-server.ts";
 import { withoutPin } from "../../spec/images/image-reference.ts";
+import { restoreProjectCommand } from "../backups/restores.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { releasesOf } from "../releases/release.ts";
+import { describeWayBack } from "../restore-points/describe.ts";
+import { findDataSources, findOldSide } from "../restore-points/find-sources.ts";
 import { describeData, locationNodeName, storageOf } from "../volumes/storage.ts";
 import type { StorageLocation } from "../volumes/storage-record.ts";
 import {
@@ -13,7 +17,7 @@ import {
   type LocatedData,
   listDatabaseLocations,
 } from "./database-data.ts";
-import { restorePointsOf } from "./database-record.ts";
+import { type DatabaseUse, restorePointsOf } from "./database-record.ts";
 
 /** Says why a database cannot return to an older image, and how it can. */
 export function describeDowngrade(
@@ -45,6 +49,8 @@ function describeRestore(
     points.findLast(({ image }) => image === wanted) ??
     points.findLast(({ image }) => withoutPin(image) === withoutPin(wanted));
   if (point === undefined) {
+    const ofRelease = describeReleaseRestore(state, { name, location }, wanted);
+    if (ofRelease !== undefined) return ofRelease;
     return location.backup?.success === undefined
       ? "No backup or snapshot of the data from before the update exists."
       : `No backup was taken for the update, but ${volume} may have a scheduled one from before it.`;
@@ -60,6 +66,25 @@ function describeRestore(
   if (service === undefined || service.spec.owner || !findRevisionOf(service, point.image))
     return `To return to ${image}, deploy it after you have restored ${copy}: ${restore}`;
   return `To return to ${image} with ${copy}: ${restore}`;
+}
+
+/** Undefined unless a release has saved what that image wrote. */
+function describeReleaseRestore(
+  state: ClusterState,
+  { name, location }: LocatedData,
+  wanted: string,
+): string | undefined {
+  const isWanted = ({ volume, use }: { readonly volume: string; readonly use?: DatabaseUse }) =>
+    volume === (location.source ?? name) && withoutPin(use?.image ?? "") === withoutPin(wanted);
+  const point = state.restorePoints?.findLast(({ data }) => data.some(isWanted));
+  if (point === undefined) return undefined;
+  const { id, namespace, release, atMs } = point;
+  const isRecorded = releasesOf(state, namespace).some(({ data }) => data?.id === id);
+  const target = isRecorded ? findOldSide(state, namespace, release)?.number : undefined;
+  if (target === undefined)
+    return `To return to ${withoutPin(wanted)}, deploy it after you have restored its data of ${formatIsoTime(atMs)}: ${restoreProjectCommand(namespace)} --snapshot ${id}`;
+  const sources = findDataSources(state, namespace, target);
+  return sources.releases.length > 0 ? describeWayBack(namespace, target, sources) : undefined;
 }
 
 /** Says how to undo the update of a database, once a new image has been started on the data. */
@@ -88,7 +113,7 @@ export function listRestorePoints(state: ClusterState, service: Service) {
 }
 
 /** The newest revision that ran an image. */
-function findRevisionOf(service: Service, image: string): number | undefined {
+export function findRevisionOf(service: Service, image: string): number | undefined {
   const { spec, templates, revisions = [] } = service;
   return revisions.findLast(({ revision, hasFailed, hasNotRun }) => {
     const template = hasFailed || hasNotRun ? undefined : templates.get(revision);

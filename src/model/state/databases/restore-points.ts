@@ -1,4 +1,5 @@
-// Decides when a database's data is saved before its image changes, and records the result.
+// Decides when a database's data is saved before its image changes outside a release, as that of a
+// Kubernetes workload does, and records the result.
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { isSwitchedOff } from "../../spec/service-queries.ts";
@@ -6,8 +7,9 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import { findRestoreOfService } from "../backups/restores.ts";
 import { volumeBackups } from "../backups/volume-backups.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { findMembership } from "../releases/release.ts";
+import { findMembership, isAtRelease } from "../releases/release.ts";
 import { groupOfVolume } from "../replication/groups.ts";
+import { listSparedIds } from "../restore-points/retention.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import type { StorageLocation } from "../volumes/storage-record.ts";
 import { findServer, type LocatedData, listDatabaseLocations } from "./database-data.ts";
@@ -30,6 +32,8 @@ export type DueRestorePoint = LocatedData &
 export function listDueRestorePoints(state: ClusterState, service: Service): DueRestorePoint[] {
   // Its backups wait for the restore, which keeps what it replaces.
   if (findRestoreOfService(state, serviceKeyOf(service.spec))) return [];
+  const { member } = findMembership(state, serviceKeyOf(service.spec)) ?? {};
+  if (member?.changesData && isAtRelease(service, member)) return [];
   const next = findServer(service.spec)?.image;
   const due: DueRestorePoint[] = [];
   for (const data of listDatabaseLocations(state, service)) {
@@ -57,11 +61,12 @@ function chooseKind(state: ClusterState, { name, location }: LocatedData) {
 
 /** The ids of the snapshots of these volumes that retention has to spare. */
 export function listRestoreSnapshots(state: ClusterState, volumes: readonly string[]): string[] {
-  return volumes
+  const ofDatabases = volumes
     .flatMap((volume) => state.storage?.get(volume)?.locations ?? [])
     .flatMap(({ database }) => restorePointsOf(database))
     .filter(({ kind }) => kind === "snapshot")
     .map(({ id }) => id);
+  return [...ofDatabases, ...volumes.flatMap((volume) => listSparedIds(state, volume))];
 }
 
 export function recordRestorePoint(

@@ -12,6 +12,7 @@ import {
 import type { Restore, RestoredData } from "../backups/restore-record.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import type { DatabaseRecord } from "../databases/database-record.ts";
+import { findRestorePoint } from "../restore-points/progress.ts";
 import { recordNameOf } from "../volumes/engine-volumes.ts";
 import { locationNodeName } from "../volumes/storage.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
@@ -38,14 +39,22 @@ export function dropReplacedData(
   return accepted(withReplacedData(state, expire(replacedData, isNamed)));
 }
 
-/** The volume whose replaced data an undo would need, and that is gone. */
+/** The volume whose replaced data or restore point a restore would need, and that is gone. */
 export function findUnavailableData(state: ClusterState, restore: Restore): string | undefined {
-  if (restore.undoes === undefined) return undefined;
-  return restore.data.find((data) => findSource(state, restore, data) === undefined)?.volume;
+  return restore.data.find((data) => hasSource(restore, data) && !findSource(state, restore, data))
+    ?.volume;
+}
+
+function hasSource({ undoes }: Restore, { point }: RestoredData): boolean {
+  return (point ?? undoes) !== undefined;
 }
 
 function findSource(state: ClusterState, { undoes: id = "" }: Restore, data: RestoredData) {
-  return listReplacedData(state).find((replaced) => isSameReplacedData(replaced, { ...data, id }));
+  if (data.point === undefined)
+    return listReplacedData(state).find((kept) => isSameReplacedData(kept, { ...data, id }));
+  return findRestorePoint(state, data.point)?.data.find(
+    ({ volume, slot }) => volume === data.volume && slot === data.slot,
+  );
 }
 
 /** The services of a restore have just been told to stop. */
@@ -53,10 +62,9 @@ export function beginReplacing(state: ClusterState, restore: Restore): ClusterSt
   const remembered = editDatabases(state, restore, (record) =>
     record.use === undefined ? record : { ...record, replacedUse: record.use },
   );
-  if (restore.undoes === undefined) return remembered;
   return editDatabases(remembered, restore, (record, node, volume) => {
     const data = restore.data.find((other) => other.volume === volume && other.node === node);
-    if (data === undefined) return record;
+    if (data === undefined || !hasSource(restore, data)) return record;
     const { use: _present, ...rest } = record;
     const use = findSource(state, restore, data)?.use;
     return use === undefined ? rest : { ...rest, use };
@@ -95,6 +103,7 @@ function describeReplacedData(state: ClusterState, restore: Restore, nowMs: numb
         ...(database && restore.isServer && { isServer: true }),
         ...(database?.revision && { revision: database.revision.from }),
         ...(use && { use }),
+        ...(restore.release?.from && { release: restore.release.from }),
       };
     });
 }

@@ -14,8 +14,10 @@ import {
 } from "../backups/restores.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { isMigration } from "../migrations.ts";
+import { isReturnDue, listUnsettled } from "../restore-points/progress.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { beginReplacing, endReplacing, findUnavailableData } from "./apply-replaced-data.ts";
+import { recordReturn } from "./apply-restore-points.ts";
 import { controlService } from "./apply-service-control.ts";
 import type { Command } from "./command.ts";
 
@@ -50,7 +52,9 @@ function advance(
   const begins = before !== undefined && !hasBegun(before) && hasBegun(proposed);
   const unavailable = begins ? findUnavailableData(state, proposed) : undefined;
   if (unavailable !== undefined)
-    return rejected(state, "conflict", `The replaced data of ${unavailable} is no longer kept.`);
+    return rejected(state, "conflict", `That data of ${unavailable} is no longer kept.`);
+  if (begins && proposed.isAutomatic && !losesNothing(state, proposed))
+    return rejected(state, "conflict", "The data may have new writes, so it stays as it is.");
   const begunAtMs = begins ? nowMs : before?.begunAtMs;
   const restore = {
     ...withStops(state, before, proposed),
@@ -74,8 +78,15 @@ function advance(
   if (!hasBegun(restore)) return accepted(next);
   if (begins) next = beginReplacing(next, restore);
   if (!hasEnded) return accepted(next);
-  if (restore.isReverted) next = repeatLostMigrations(next, restore, nowMs);
+  next = restore.isReverted
+    ? repeatLostMigrations(next, restore, nowMs)
+    : recordReturn(next, restore);
   return accepted(endReplacing(next, restore, nowMs));
+}
+
+function losesNothing(state: ClusterState, { data }: Restore): boolean {
+  const due = listUnsettled(state).filter(isReturnDue);
+  return due.some((release) => data.every(({ point }) => point === release.data.id));
 }
 
 /** A migration that was pending when the services stopped has run only on the abandoned data. */

@@ -2,8 +2,9 @@ import { assertNever } from "../../../lib/index.ts";
 import { admitToken } from "../admission/admit.ts";
 import { checkReservedPorts, listPortRequests } from "../admission/reserved-ports.ts";
 import { withRestrictedNamespaces } from "../admission/restricted-namespaces.ts";
-import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { checkTokenValidity, describeTokenRefusal, type TokenAuthority } from "../authority.ts";
+import type { Restore } from "../backups/restore-record.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { changeLimits, limitsOf } from "../limits/limits.ts";
 import { setQuota } from "../quota.ts";
@@ -36,6 +37,7 @@ import { deleteObject, putObject, recordInspections } from "./apply-objects.ts";
 import { releaseOwner, setOwners } from "./apply-owners.ts";
 import { editPod } from "./apply-pod-edits.ts";
 import { dropReplacedData } from "./apply-replaced-data.ts";
+import { dropRestorePoint, recordReleaseData } from "./apply-restore-points.ts";
 import { recordRestore } from "./apply-restores.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
@@ -49,6 +51,7 @@ import { recordLease, updateTasks } from "./apply-tasks.ts";
 import { createVolumeGroup, updateVolumeGroup } from "./apply-volume-groups.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import type { Command } from "./command.ts";
+import { translateVersions } from "./expected-versions.ts";
 import { reconcile } from "./reconcile-passes.ts";
 
 /**
@@ -67,7 +70,24 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
     const message = "The cluster key was rotated while this change was on its way. Try again.";
     return rejected({ ...before, index }, "stale", message);
   }
+  if (command.kind === "put_services" && command.endsRestore)
+    return endRestoreAndDeploy(before, index, command, command.endsRestore);
   return reconcile(before, command, applyCommand({ ...before, index }, command));
+}
+
+/** Applies both or neither. The release then sees the services as the restore leaves them. */
+function endRestoreAndDeploy(
+  before: ClusterState,
+  index: number,
+  { endsRestore: _ended, ...deploy }: CommandOf<"put_services">,
+  restore: Restore,
+): ApplyResult {
+  const { nowMs } = deploy;
+  const ended = apply(before, index, { kind: "record_restore", restore, hasEnded: true, nowMs });
+  if (ended.outcome.kind === "rejected") return ended;
+  const expected = translateVersions(deploy.expected ?? {}, { from: before, to: ended.state });
+  const { state, outcome } = apply(ended.state, index, { ...deploy, expected });
+  return { state: outcome.kind === "rejected" ? { ...before, index } : state, outcome };
 }
 
 function applyCommand(state: ClusterState, command: Command): ApplyResult {
@@ -118,6 +138,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return recordRestore(state, command);
     case "drop_replaced_data":
       return dropReplacedData(state, command);
+    case "record_release_data":
+      return recordReleaseData(state, command);
+    case "drop_restore_point":
+      return dropRestorePoint(state, command);
     case "lock_volumes":
       return lockVolumes(state, command);
     case "unlock_volumes":

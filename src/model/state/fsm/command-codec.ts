@@ -13,7 +13,7 @@ import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { finishedServiceSchema } from "../backups/finished-service-schema.ts";
 import { dropReplacedDataSchema } from "../backups/replaced-data.ts";
-import { restoreCommandSchema } from "../backups/restore-record.ts";
+import { restoreCommandSchema, restoreSchema } from "../backups/restore-record.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { keyCommandSchemas } from "../keys/key-commands.ts";
 import { limitsSchema } from "../limits/limits-schema.ts";
@@ -21,6 +21,7 @@ import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
 import { releaseOriginSchema, releaseProgressSchema } from "../releases/release-commands.ts";
 import { groupCommandSchemas } from "../replication/group-commands.ts";
+import { restorePointCommandSchemas } from "../restore-points/records.ts";
 import { schedulingCommandSchemas } from "../scheduling/scheduling-commands.ts";
 import { maxListeningPorts } from "../task.ts";
 import { validateNamespaceName, validateServiceName } from "../validate-names.ts";
@@ -183,6 +184,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("recover"), lost: z.array(nodeIdSchema).max(10_000) }),
   restoreCommandSchema,
   dropReplacedDataSchema,
+  ...restorePointCommandSchemas,
   z.object({
     kind: z.literal("lock_volumes"),
     lock: z.object({
@@ -211,6 +213,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
     finished: z.array(finishedServiceSchema).optional(),
     values: z.array(versionReferenceSchema).optional(),
     release: releaseOriginSchema.optional(),
+    endsRestore: restoreSchema.optional(),
     onlyNew: z.boolean().optional(),
     nowMs: z.number(),
     expected: expectedSchema,

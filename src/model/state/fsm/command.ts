@@ -8,7 +8,7 @@ import type { AutomationCommand } from "../automation/automation.ts";
 import type { ClusterBackupCommand } from "../backups/cluster-backup.ts";
 import type { FinishedService } from "../backups/finished-service-schema.ts";
 import type { DropReplacedData } from "../backups/replaced-data.ts";
-import type { RestoreCommand } from "../backups/restore-record.ts";
+import type { Restore, RestoreCommand } from "../backups/restore-record.ts";
 import type {
   ClusterNode,
   ListeningPorts,
@@ -25,6 +25,7 @@ import type { LimitChanges } from "../limits/limits.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { ReleaseOrigin, ReleaseProgress } from "../releases/release-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
+import type { RestorePointCommand } from "../restore-points/records.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
 import type {
   StoredValueName,
@@ -97,6 +98,7 @@ export type Command =
   | { readonly kind: "recover"; readonly lost: readonly NodeId[] }
   | RestoreCommand
   | DropReplacedData
+  | RestorePointCommand
   | { readonly kind: "lock_volumes"; readonly lock: VolumeLock }
   /** Releases a lock. With `home`, the data on the locked nodes is now located on that node. */
   | {
@@ -127,6 +129,8 @@ export type Command =
       /** Staged versions that become current, or the earlier ones that a rollback restores. */
       readonly values?: readonly VersionReference[];
       readonly release?: ReleaseOrigin;
+      /** Ends first, so that its services start with these specs or not at all. */
+      readonly endsRestore?: Restore;
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
     }

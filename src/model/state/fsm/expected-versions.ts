@@ -24,6 +24,20 @@ export function checkExpectedVersion(
   return `${summary} ${describeChanges(service, Math.max(...seen))}`.trimEnd();
 }
 
+/** Makes the services that are as expected in one state count as such in another. */
+export function translateVersions(
+  expected: ExpectedVersions,
+  { from, to }: { readonly from: ClusterState; readonly to: ClusterState },
+): ExpectedVersions {
+  const translate = (key: ServiceKey, version: number) =>
+    version === from.services.get(key)?.version ? (to.services.get(key)?.version ?? 0) : version;
+  const entries = Object.entries(expected).map(([key, versions]) => [
+    key,
+    versions.map((version) => translate(key as ServiceKey, version)),
+  ]);
+  return Object.fromEntries(entries);
+}
+
 /** Only templates have a history, so other fields are reported with their current value. */
 function describeChanges(service: Service, seen: number): string {
   const { spec, revisions = [], templates, rollout } = service;

@@ -17,6 +17,7 @@ import { reconcileObjects, toServiceCommand } from "./apply-objects.ts";
 import { reconcileOwners } from "./apply-owners.ts";
 import { reconcilePodEdits } from "./apply-pod-edits.ts";
 import { reconcileProtection } from "./apply-protection.ts";
+import { reconcileRestorePoints } from "./apply-restore-points.ts";
 import { reconcileRestores } from "./apply-restores.ts";
 import { reconcileStorage } from "./apply-storage.ts";
 import { activateStoredValues } from "./apply-stored-values.ts";
@@ -57,6 +58,8 @@ const passes: readonly Pass[] = [
   (applied, { cause }) => reconcileStorage(cause, applied),
   // After objects and storage: it binds the claims that remain, and discards spent volumes.
   (applied, { before, command }) => reconcileClaims(before, command, applied),
+  // After restores, and after storage and claims, whose discarded data loses its restore points.
+  (applied, { before, command }) => reconcileRestorePoints(before, command, applied),
   // After storage and claims, which may discard data. No other pass reads the marks.
   (applied, { before, command }) => markOutdatedRuns(before, command, applied),
   // It follows removed tasks, and no other pass reads the edits.

@@ -53,6 +53,7 @@ type StoredState = {
   readonly volumeLocks?: ClusterState["volumeLocks"];
   readonly restores?: ClusterState["restores"];
   readonly replacedData?: ClusterState["replacedData"];
+  readonly restorePoints?: ClusterState["restorePoints"];
   readonly volumeGroups?: readonly VolumeGroup[];
   readonly alerts?: ClusterState["alerts"];
   readonly expiredJobs?: ClusterState["expiredJobs"];
@@ -131,6 +132,7 @@ function toStoredState(state: ClusterState, digest: StoredDigest | undefined): S
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.restores && { restores: state.restores }),
     ...(state.replacedData && { replacedData: state.replacedData }),
+    ...(state.restorePoints && { restorePoints: state.restorePoints }),
     ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
     ...(state.alerts && { alerts: state.alerts }),
     ...(state.expiredJobs && { expiredJobs: state.expiredJobs }),
@@ -192,6 +194,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
     ...(stored.restores && { restores: stored.restores }),
     ...(stored.replacedData && { replacedData: stored.replacedData }),
+    ...(stored.restorePoints && { restorePoints: stored.restorePoints }),
     ...(stored.volumeGroups && {
       volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
     }),

@@ -4,6 +4,7 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { withEntry } from "../../../lib/persistent-map.ts";
 import { certificateSecretsOf } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { applyDataProgress } from "../fsm/apply-restore-points.ts";
 import { restoreVersion } from "../fsm/apply-stored-values.ts";
 import { listProjectServices } from "./project-services.ts";
 import { completeIfDone, findMembership, isAtRelease, isOpen, releasesOf } from "./release.ts";
@@ -15,9 +16,9 @@ import { revertRelease } from "./revert-release.ts";
 /** Returns undefined if a release has been superseded since the scheduler saw it fail. */
 export function applyReleaseProgress(
   before: ClusterState,
-  { done, failures, atMs }: ReleaseProgress,
+  { done, failures, data = [], atMs }: ReleaseProgress,
 ): ClusterState | undefined {
-  let state = before;
+  let state = applyDataProgress(before, data);
   for (const failure of failures) {
     const release = findMembership(state, failure.service)?.release;
     if (release?.number !== failure.release || release.outcome === "rolled_back") return undefined;

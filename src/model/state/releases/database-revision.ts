@@ -91,6 +91,8 @@ export function findOutrunDatabase(
   state: ClusterState,
   { specs, release }: CommandOf<"put_services">,
 ): ServiceKey | undefined {
+  // Its restore has kept the databases stopped, and has given them the older data.
+  if (release?.restore !== undefined) return undefined;
   const outrun = specs.find((spec) => {
     const service = state.services.get(serviceKeyOf(spec));
     const target = release?.revisions?.[spec.name];

@@ -1,6 +1,6 @@
 // Plans the rollback of a project: one `put_services` with the specs that later releases replaced.
 
-import { serviceKey } from "../../../lib/index.ts";
+import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
 import { isDatabase } from "../../spec/database.ts";
 import { backupSecretsOf } from "../../spec/index.ts";
 import { isHalted, isJobMode, runsOncePerRevision } from "../../spec/service-queries.ts";
@@ -30,6 +30,8 @@ export type RollbackRequest = {
   readonly namespace: string;
   /** By default, the last release that succeeded before the newest one. */
   readonly to?: number | undefined;
+  /** The services whose data goes back too, so that a database among them need not stay. */
+  readonly withData?: ReadonlySet<ServiceKey> | undefined;
   readonly nowMs: number;
 };
 
@@ -109,7 +111,7 @@ function describeUnusable({ namespace, to }: RollbackRequest, target: Release | 
 
 function planReturn(
   state: ClusterState,
-  { namespace, to, nowMs }: RollbackRequest,
+  { namespace, to, withData, nowMs }: RollbackRequest,
   target: Release,
 ): ReadyRollback | RollbackRefusal {
   const history = releasesOf(state, namespace);
@@ -128,10 +130,11 @@ function planReturn(
   for (const name of new Set([...live, ...former.keys()]).difference(removed)) {
     const service = state.services.get(serviceKey(namespace, name));
     const [entry] = former.get(name) ?? [];
+    const keepsData = !withData?.has(serviceKey(namespace, name));
+    const side = service && findSide(history, target, service, to !== undefined);
     const step = entry
-      ? planFormer(entry, service)
-      : service &&
-        planService(state, service, findSide(history, target, service, to !== undefined));
+      ? planFormer(entry, service, keepsData)
+      : service && planService(state, service, side, keepsData);
     if (step?.kind === "forgotten") {
       const message = `Cannot roll back to release ${target.number} of ${namespace}: ${step.version} of ${name} is no longer retained. Deploy that version from its Compose file instead.`;
       return { kind: "refused", code: "conflict", message };
@@ -182,23 +185,32 @@ type Step =
     };
 
 /** `entry` is the first after the target, of a service that was removed since. */
-function planFormer({ isNew, previous }: FormerMember, successor: Service | undefined): Step {
+function planFormer(
+  { isNew, previous }: FormerMember,
+  successor: Service | undefined,
+  keepsData: boolean,
+): Step {
   if (isNew) return successor ? leaveOut(successor) : { kind: "ready" };
   if (previous === undefined) return { kind: "forgotten", version: "that version" };
   if (successor === undefined) return { kind: "ready", spec: previous };
   const { spec: current } = successor;
   const hasOtherImage = !imagesOf(current.template).isSubsetOf(imagesOf(previous.template));
-  if (hasOtherImage && !isJobMode(current.mode) && isDatabase(current.template))
+  if (keepsData && hasOtherImage && !isJobMode(current.mode) && isDatabase(current.template))
     return { kind: "ready", database: {} };
   return ifChanged(successor, withPresentProtection(current, previous));
 }
 
-function planService(state: ClusterState, service: Service, side: Side | undefined): Step {
+function planService(
+  state: ClusterState,
+  service: Service,
+  side: Side | undefined,
+  keepsData: boolean,
+): Step {
   if (side === undefined) return { kind: "ready" };
   if (side.revision === undefined) return leaveOut(service);
   const wanted = findRetained(service, side.revision);
   if (wanted === undefined) return { kind: "forgotten", version: `revision ${side.revision}` };
-  const kept = findDatabaseRevision(state, service, wanted);
+  const kept = keepsData ? findDatabaseRevision(state, service, wanted) : undefined;
   if (kept !== undefined) {
     const stays = findRevisionSpec(state, service, kept) ?? service.spec;
     const spec = withAddressesOf(kept === service.revision ? service.spec : stays, side.settings);

@@ -12,6 +12,7 @@ import { templatesBefore } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
+import { withSaving } from "../restore-points/plan-saving.ts";
 import { sameValue } from "../same-value.ts";
 import { withFormerMembers, withoutMembers } from "./former-members.ts";
 import { orderMigrations } from "./migration-order.ts";
@@ -189,7 +190,9 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
     const kept = withoutScopes(each, taken);
     return superseded.includes(each) ? { ...kept, outcome: "superseded", endedAtMs: atMs } : kept;
   });
-  return [...ended, completeIfDone(release, atMs)].slice(-maxReleases);
+  return [...ended, completeIfDone(withSaving(change, release, superseded), atMs)].slice(
+    -maxReleases,
+  );
 }
 
 /** Scopes can be large, and only the newest release of a migration is asked for its scope. */

@@ -37,13 +37,21 @@ const releaseFailureSchema = z.object({
   exceptions: z.array(z.object({ name: z.string(), reason: z.enum(releaseExceptions) })).readonly(),
 });
 
+/** A member is about to start, or has failed while its data could return. */
+const dataProgressSchema = z.object({
+  service: serviceKeySchema,
+  event: z.enum(["due", "failed"]),
+});
+
 /** The scheduler's decisions about releases. */
 export const releaseProgressSchema = z.object({
   done: z.array(serviceKeySchema).readonly(),
   failures: z.array(releaseFailureSchema).readonly(),
+  data: z.array(dataProgressSchema).readonly().optional(),
   atMs: z.number(),
 });
 
 export type ReleaseOrigin = Readonly<z.infer<typeof releaseOriginSchema>>;
 export type ReleaseFailure = Readonly<z.infer<typeof releaseFailureSchema>>;
 export type ReleaseProgress = Readonly<z.infer<typeof releaseProgressSchema>>;
+export type DataProgress = Readonly<z.infer<typeof dataProgressSchema>>;

@@ -8,6 +8,7 @@ import type {
 } from "../../reasons/release-codes.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { Actor } from "../audit-record.ts";
+import type { ReleaseData } from "../restore-points/records.ts";
 import type { VersionReference } from "../secrets/stored-values.ts";
 
 /** A spec without its template, which the service keeps under the revision's number. */
@@ -39,6 +40,8 @@ export type ReleaseMember = {
   readonly isStopped?: true;
   readonly exception?: ReleaseException;
   readonly precedes?: MigrationScope;
+  /** It gets a newer image or migration, and has data or uses a database. */
+  readonly changesData?: true;
 };
 
 /** The entry of a service that has been removed since. */
@@ -80,6 +83,8 @@ export type Release = {
   readonly commit?: string;
   /** The restore that came with it. What that has replaced is the data from before this release. */
   readonly restore?: string;
+  /** Absent if it takes no restore point. */
+  readonly data?: ReleaseData;
   /** Sorted by name. */
   readonly members: readonly ReleaseMember[];
   /** The entries that `members` has lost, since the revisions of a service go with it. */

@@ -10,10 +10,11 @@ import { confirmDestructive } from "../../../session/confirm-destructive.ts";
 import type { NamedData } from "../../../session/resolve-data.ts";
 import { type Session, show } from "../../../session/session.ts";
 import {
+  describeKeptData,
   describeProjectBackups,
-  describeReplaced,
   fetchProjectBackups,
   listReplaced,
+  listRestorePoints,
   type StateRow,
 } from "../restore/list-backups.ts";
 import { type BackupSourceFlags, readBackupSource } from "../volume-backup.ts";
@@ -44,6 +45,8 @@ export async function removeSnapshot(
   const { named, volume, view } = await resolveProtectedData(session, text);
   if (listReplaced(named).some(({ id }) => id === flags.rm))
     return await removeReplacedData(session, named, flags);
+  const point = listRestorePoints(named).find(({ id }) => id === flags.rm);
+  if (point !== undefined) return await removeRestorePoint(session, point, flags);
   requireOneVolume(named);
   const snapshots = await fetchSnapshots(session, volume);
   const snapshot = chooseSnapshotById({ volume, snapshots, nowMs: session.now() }, flags.rm);
@@ -54,6 +57,18 @@ export async function removeSnapshot(
   );
   await client.call("removeSnapshot", { params: { volume, snapshot: snapshot.id }, signal });
   show(session, snapshot, () => `removed ${subject}\n`);
+}
+
+async function removeRestorePoint(
+  session: Session,
+  { volume, id, release }: ReturnType<typeof listRestorePoints>[number],
+  flags: YesFlag,
+): Promise<void> {
+  const { client, signal } = session;
+  const subject = `the restore point ${id}, with all data from before release ${release}`;
+  await confirmDestructive(session, flags, "permanently deletes", () => [subject]);
+  await client.call("removeReplacedData", { params: { volume, id }, signal });
+  show(session, { id }, () => `removed ${subject}\n`);
 }
 
 async function removeReplacedData(
@@ -74,12 +89,15 @@ async function removeReplacedData(
 
 async function listProjectBackups(session: Session, named: NamedData, flags: BackupSourceFlags) {
   const backups = await fetchProjectBackups(session, named, await readBackupSource(session, flags));
-  const states = [...describeProjectBackups(backups), ...describeReplaced(named, session.now())];
-  show(session, { backups, replaced: listReplaced(named) }, () =>
-    formatTable(
-      columns,
-      states.map((state) => toRow(state, session.now())),
-    ),
+  const states = [...describeProjectBackups(backups), ...describeKeptData(named, session.now())];
+  show(
+    session,
+    { backups, replaced: listReplaced(named), restorePoints: listRestorePoints(named) },
+    () =>
+      formatTable(
+        columns,
+        states.map((state) => toRow(state, session.now())),
+      ),
   );
 }
 
@@ -99,6 +117,10 @@ export async function listSnapshots(
     text,
   );
   if (isGroup) return await listProjectBackups(session, named, flags);
+  // Data without a pool or backups has nothing else to list.
+  const hasOnlyKept = !view && !hasOnlyBackups && describeKeptData(named, session.now()).length > 0;
+  if (hasOnlyKept && flags.from === undefined)
+    return await listProjectBackups(session, named, flags);
   const isOnlyBackups = !!(flags.from ?? flags.secret ?? flags.secretFile) || hasOnlyBackups;
   const snapshots = isOnlyBackups ? [] : await fetchSnapshots(session, volume);
   const body = await readBackupSource(session, flags);
@@ -128,11 +150,18 @@ export async function listSnapshots(
     const kind = ["backup", ...remarks, ...origin].join(", ");
     rows.push(toRow({ ...each, kind, where: repository }, session.now()));
   }
-  rows.push(...describeReplaced(named, session.now()).map((state) => toRow(state, session.now())));
+  rows.push(...describeKeptData(named, session.now()).map((state) => toRow(state, session.now())));
   const future = describeFutureDates(backups);
   if (future) session.note(`warning: ${future}\n`);
-  show(session, { snapshots, ...stored, replaced: listReplaced(named) }, () =>
-    formatTable(columns, rows),
+  show(
+    session,
+    {
+      snapshots,
+      ...stored,
+      replaced: listReplaced(named),
+      restorePoints: listRestorePoints(named),
+    },
+    () => formatTable(columns, rows),
   );
 }
 

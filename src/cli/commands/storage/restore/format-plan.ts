@@ -2,6 +2,7 @@
 
 import { escapeControls } from "../../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../../lib/format-time.ts";
+import { formatDuration } from "../../../../lib/units.ts";
 import { withoutPin } from "../../../../model/spec/index.ts";
 import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 import {
@@ -14,6 +15,7 @@ import { findProjectOf, type NamedData } from "../../../session/resolve-data.ts"
 export function describeOrigin({ undoes }: Restore, data: RestoredData, nowMs: number): string {
   const { repository, id, atMs, source, volume } = data;
   const time = formatLocalTime(atMs, nowMs);
+  if (data.point !== undefined) return `the restore point of ${time}`;
   if (undoes !== undefined) return `the data that was replaced on ${time}`;
   const whose = source === volume ? "" : `${source}'s `;
   return `${whose}${repository ? "backup" : "snapshot"} ${id} of ${time}`;
@@ -27,6 +29,10 @@ export function listRestarted({ clients }: Restore): string[] {
 export function describePlan(restore: Restore, nowMs: number): string {
   const { data, databases, migrations } = restore;
   const lines = data.flatMap((each) => describeChange(restore, each, nowMs));
+  if (restore.release)
+    lines.unshift(`${restore.scope} goes back to release ${restore.release.to}.`);
+  if (restore.release || data.some(({ point }) => point))
+    lines.push(describeSetAside(restore, nowMs));
   for (const { key, revision, staysStopped } of databases) {
     const change = revision && ` with revision ${revision.to} (${withoutPin(revision.image)})`;
     lines.push(`${key} ${staysStopped ? "starts" : "restarts"}${change ?? ""}.`);
@@ -40,6 +46,11 @@ export function describePlan(restore: Restore, nowMs: number): string {
   if (restore.isServer && data.some(({ source, volume }) => source !== volume))
     lines.push("The database's accounts and passwords become those of the backup.");
   return `${[...lines, ...describePresentData(restore)].join("\n")}\n`;
+}
+
+function describeSetAside({ data }: Restore, nowMs: number): string {
+  const ageMs = nowMs - Math.min(...data.map(({ atMs }) => atMs));
+  return `That sets aside the writes of the last ${formatDuration(ageMs)}.`;
 }
 
 function describeChange(restore: Restore, data: RestoredData, nowMs: number): string[] {
@@ -96,7 +107,10 @@ export function describeResult(restore: Restore, nowMs: number): string {
     const how = data.dump ? ", and loaded its dump" : "";
     return `restored ${data.volume} on ${data.node} from ${describeOrigin(restore, data, nowMs)}${how}\n`;
   });
-  return lines.join("");
+  const release = restore.release
+    ? `${restore.scope}: back to release ${restore.release.to}\n`
+    : "";
+  return lines.join("") + release;
 }
 
 /** The id from which a further restore brings back what this one has replaced. */

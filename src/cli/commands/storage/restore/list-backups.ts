@@ -1,4 +1,5 @@
-// The rows of `skein volume snapshots` for a project's backups, and for data that restores have replaced.
+// The rows of `skein volume snapshots` for a project's backups, its restore points, and the data
+// that restores have replaced.
 
 import { hasReason } from "../../../../api/contract/problem.ts";
 import type { BackupSource, BackupView } from "../../../../api/contract/storage/volume-backups.ts";
@@ -21,8 +22,25 @@ export function listReplaced({ volumes, records }: NamedData) {
     .flatMap(({ name: volume, replaced = [] }) => replaced.map((kept) => ({ ...kept, volume })));
 }
 
-/** One row for each restore. */
-export function describeReplaced(named: NamedData, nowMs: number): StateRow[] {
+export function listRestorePoints({ volumes, records }: NamedData) {
+  return records
+    .filter(({ name }) => volumes.includes(name))
+    .flatMap(({ name: volume, restorePoints = [] }) =>
+      restorePoints.map((point) => ({ ...point, volume })),
+    );
+}
+
+/** One row for each restore point, and for each restore. */
+export function describeKeptData(named: NamedData, nowMs: number): StateRow[] {
+  const points = [...Map.groupBy(listRestorePoints(named), ({ id }) => id)].map(([id, parts]) => {
+    const [{ atMs, release } = { atMs: 0, release: 0 }] = parts;
+    const where = [...new Set(parts.map(({ node }) => node))].join(", ");
+    return { id, atMs, kind: `restore point, before release ${release}`, where };
+  });
+  return [...points, ...describeReplaced(named, nowMs)];
+}
+
+function describeReplaced(named: NamedData, nowMs: number): StateRow[] {
   return [...Map.groupBy(listReplaced(named), ({ id }) => id)].map(([id, copies]) => {
     const [{ atMs, untilMs } = { atMs: 0, untilMs: 0 }] = copies;
     const kind = `replaced, kept until ${formatLocalTime(untilMs, nowMs)}`;

@@ -6,12 +6,15 @@ import type { BackupSource } from "../../../../api/contract/storage/volume-backu
 import type { RestoreDatabase } from "../../../../client/backup/rebuild/restore-volumes.ts";
 import { RestoreRun } from "../../../../client/restore/restore-run.ts";
 import { assert } from "../../../../lib/index.ts";
+import { listRollbackWarnings } from "../../../../lib/rollback-warnings.ts";
 import type { Restore } from "../../../../model/state/backups/restore-record.ts";
 import {
   describeUnfinishedRestore,
   hasBegun,
   nameOfRestore,
+  returnsImages,
 } from "../../../../model/state/backups/restores.ts";
+import { describeChanges } from "../../../output/format-changes.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
@@ -61,13 +64,14 @@ export async function restoreData(
   if (plan.restore === null || named === undefined) return false;
   if (plan.restore.upgrade) throw new CliError("conflict", describeUnfinishedRestore(plan.restore));
   for (const warning of plan.warnings) session.note(`warning: ${warning}\n`);
+  const changed = await noteRollback(session, plan.restore);
   // A daemon of 0.6 also offers to continue a download, which this user has not confirmed.
   const isContinued = plan.isContinued && hasBegun(plan.restore);
   if (isContinued) {
     const origin = describeOrigin(plan.restore, named, session.now());
     session.note(`continuing the restore of ${nameOfRestore(plan.restore)} from ${origin}\n`);
   } else {
-    const isUndo = plan.restore.undoes !== undefined;
+    const isUndo = (plan.restore.undoes ?? named.point) !== undefined;
     if (describeRest && !isUndo)
       session.note(describeRest(plan.restore.data.map((data) => data.volume)));
     await confirmPlan(session, plan.restore, flags);
@@ -95,12 +99,27 @@ export async function restoreData(
   const services = [...databases.map(({ key }) => key), ...listRestarted(restore)];
   show(session, { ...result, services }, () => describeResult(restore, session.now()));
   try {
-    if (!flags.detach) await waitUntilRunning(session, listRestarted(restore));
+    const awaited = returnsImages(restore) ? [...services, ...changed] : listRestarted(restore);
+    if (!flags.detach) await waitUntilRunning(session, [...new Set(awaited)]);
   } finally {
     // The way back matters most if a service does not start.
     session.note(note ?? describeUndo(restore));
   }
   return true;
+}
+
+/** Shows the rollback with which a restore ends, if any. Returns the keys of the services it changes. */
+export async function noteRollback(session: Session, { release, scope: namespace }: Restore) {
+  if (release === undefined || namespace === undefined) return [];
+  const planned = await session.client.call("rollBackProject", {
+    params: { namespace },
+    body: { to: release.to, withData: true, dryRun: true },
+    signal: session.signal,
+  });
+  if (planned.changes.length > 0) session.note(describeChanges(planned, false));
+  for (const warning of listRollbackWarnings(namespace, planned))
+    session.note(`warning: ${warning}\n`);
+  return planned.changes.map(({ name }) => `${namespace}/${name}`);
 }
 
 /** A backup that has ended since the question is not the one that was confirmed. */
@@ -121,6 +140,7 @@ async function confirmPlan(session: Session, restore: Restore, { yes, replace }:
 function findScriptRemedy(restore: Restore, replace: boolean): string | undefined {
   const [named, ...others] = restore.data;
   assert(named, "a restore has a volume");
+  if (restore.release !== undefined) return "To set these writes aside, add --yes.";
   if (restore.scope !== undefined || restore.undoes !== undefined) {
     const hasData = restore.data.some(({ hadData }) => hadData);
     return hasData && !replace ? "To replace this data, add --replace or --yes." : undefined;

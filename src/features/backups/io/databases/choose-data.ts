@@ -29,6 +29,7 @@ import { hasSiblings, replicaOf } from "../../volume-snapshot.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseSource, fetchBackups, resolveAccess } from "../backup-requests.ts";
 import { chooseProjectData } from "./choose-project-data.ts";
+import { chooseReleaseData } from "./choose-release-data.ts";
 import {
   type ChosenData,
   describeBackup,
@@ -59,12 +60,15 @@ export async function chooseData(
   if (body.snapshots) return chooseSnapshots(state, request);
   const named = { name: params.volume, isScope: body.scope !== undefined };
   const undo = body.id === undefined ? undefined : planUndo(state, { ...named, id: body.id });
-  if (undo && (body.as ?? body.node ?? body.replica) !== undefined)
+  const kept = undo ?? (await chooseReleaseData(context, request));
+  if (kept && ((body.as ?? body.node ?? body.replica) !== undefined || (body.deleteFirst && !undo)))
     throw new ApiError(
       "invalid",
-      "Replaced data can only return to its own place. Leave out --as, --node and --replica.",
+      undo
+        ? "Replaced data can only return to its own place. Leave out --as, --node and --replica."
+        : "A restore point can only return to its own place, whole. Leave out --as, --node, --replica and --delete-first.",
     );
-  if (undo) return undo;
+  if (kept) return kept;
   return await (named.isScope ? chooseProjectData : chooseBackups)(context, request);
 }
 

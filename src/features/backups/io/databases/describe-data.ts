@@ -4,7 +4,7 @@ import type { BackupView } from "../../../../api/contract/storage/volume-backups
 import type { Abortable } from "../../../../lib/index.ts";
 import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
 import type { ReplacedData } from "../../../../model/state/backups/replaced-data.ts";
-import type { RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
 import type { ClusterNode, ClusterState } from "../../../../model/state/index.ts";
 import { groupOfVolume } from "../../../../model/state/replication/groups.ts";
@@ -21,6 +21,8 @@ export type ChosenData = {
   readonly scope?: string | undefined;
   /** For an undo, the data that it brings back. */
   readonly replaced?: readonly ReplacedData[];
+  readonly release?: Restore["release"];
+  readonly isAutomatic?: boolean;
 };
 
 const replacedDataMinVersion = 11;

@@ -10,6 +10,7 @@ import type { Abortable } from "../../../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
 import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
+import { isPointCopy } from "../../../../model/state/backups/restores.ts";
 import { recordNameOf, storageOf } from "../../../../model/state/index.ts";
 import { BackupError } from "../../errors.ts";
 import type { BackupDeps } from "../backup-deps.ts";
@@ -26,11 +27,22 @@ import {
 } from "./restore-files.ts";
 
 /** Beside the kept files of a synced folder, the base of their next merge. */
-const syncSuffix = ".sync";
+export const syncSuffix = ".sync";
+export const deletedSuffix = ".deleted";
 
 /** Where the restore with this id keeps the files of a root. */
 export function keptPathOf({ path }: Root, id: string): string {
   return besideRoot(path, { id }, "replaced");
+}
+
+/** Takes the place of an id, for the files that a restore builds from a restore point. */
+export function pointKeeperOf({ id }: Subject["restore"]): string {
+  return `${id}-point`;
+}
+
+/** The id under which the files are kept that a restore moves into a volume. */
+function sourceOf({ restore, data }: Subject): string {
+  return data.point === undefined ? (restore.undoes ?? restore.id) : pointKeeperOf(restore);
 }
 
 export async function keepFiles(deps: BackupDeps, { restore, data }: Subject, options: Abortable) {
@@ -74,9 +86,9 @@ async function putBack(deps: BackupDeps, root: Root, id: string, options: Aborta
 /** @throws BackupError unless an undo finds the files of the earlier restore, or has moved them already. */
 export async function requireReplacedFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
   const { restore, data } = subject;
-  const { id, undoes = id } = restore;
+  const keepers = [sourceOf(subject), restore.id];
   const roots = await listRoots(deps, data, options);
-  if (roots.some((root) => [undoes, id].some((keeper) => existsSync(keptPathOf(root, keeper)))))
+  if (roots.some((root) => keepers.some((keeper) => existsSync(keptPathOf(root, keeper)))))
     return roots;
   throw new BackupError(
     "not_found",
@@ -84,14 +96,14 @@ export async function requireReplacedFiles(deps: BackupDeps, subject: Subject, o
   );
 }
 
-/** Exchanges the present files for those that an earlier restore has kept. */
+/** Exchanges the present files for those that an earlier restore has kept, or of a restore point. */
 export async function swapFiles(deps: BackupDeps, subject: Subject, options: Abortable) {
-  const { id, undoes = id } = subject.restore;
+  const source = sourceOf(subject);
   for (const root of await requireReplacedFiles(deps, subject, options)) {
-    if (!existsSync(keptPathOf(root, undoes))) continue;
-    await keep(deps, root, id, options);
-    await putBack(deps, root, undoes, options);
-    await discardKept([keptPathOf(root, undoes)], options);
+    if (!existsSync(keptPathOf(root, source))) continue;
+    await keep(deps, root, subject.restore.id, options);
+    await putBack(deps, root, source, options);
+    await discardKept([keptPathOf(root, source)], options);
   }
 }
 
@@ -113,7 +125,8 @@ export async function revertFiles(deps: BackupDeps, subject: Subject, options: A
   for (const root of await listRoots(deps, data, options)) {
     if (!existsSync(keptPathOf(root, restore.id))) continue;
     // The volume has the only copy of what an undo has brought back.
-    if (restore.undoes !== undefined) await keep(deps, root, restore.undoes, options);
+    if (restore.undoes !== undefined && data.point === undefined)
+      await keep(deps, root, restore.undoes, options);
     await putBack(deps, root, restore.id, options);
   }
 }
@@ -144,15 +157,21 @@ export async function discardFiles(deps: BackupDeps, subject: Subject, options: 
 
 /** The files are out of reach before the first `await`, so that nothing brings back a part of them. */
 export async function discardKept(paths: readonly string[], options: Abortable): Promise<void> {
-  for (const path of paths.filter(existsSync)) renameSync(path, `${path}.deleted`);
+  for (const path of paths.filter(existsSync)) renameSync(path, path + deletedSuffix);
   for (const path of paths) {
     await rm(path + syncSuffix, { force: true });
-    await removeTree(`${path}.deleted`, options);
+    await removeTree(path + deletedSuffix, options);
     await removeTree(path + partialSuffix, options);
   }
 }
 
 export async function discardScratch(deps: BackupDeps, subject: Subject, options: Abortable) {
+  const { restore, data } = subject;
+  const roots = isPointCopy(data) ? await listRoots(deps, data, options) : [];
+  await discardKept(
+    roots.map((root) => keptPathOf(root, pointKeeperOf(restore))),
+    options,
+  );
   for (const purpose of ["download", "dump"] as const) {
     const path = await findScratchPath(deps, subject, purpose, options);
     await removeTree(path, options);

@@ -33,11 +33,17 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
     );
   const chosen = await chooseData(context, request);
   if (chosen === undefined) return noRestore;
-  const { store, data, scope, replaced } = chosen;
+  const { store, data, scope, replaced, release, isAutomatic } = chosen;
   requireUnblocked(context, data, { stops: true });
   const isCopy = body.as !== undefined;
   const state = context.state.get();
-  const { warnings, ...services } = planServices(state, store, { data, within, isCopy, replaced });
+  const { warnings, ...services } = planServices(state, store, {
+    data,
+    within,
+    isCopy,
+    replaced,
+    returnsImages: release !== undefined || isAutomatic === true,
+  });
   const undoes = replaced?.[0]?.id;
   const restore: Restore = {
     id: randomBytes(6).toString("hex"),
@@ -49,6 +55,8 @@ export async function planRestore(context: BackupContext, request: BeginRequest)
     ...(store.isServer && { isServer: true }),
     ...(scope && { scope }),
     ...(undoes && { undoes }),
+    ...(release && { release }),
+    ...(isAutomatic && { isAutomatic }),
     // The return to a snapshot leaves a diverged one.
     ...(keeps && !body.snapshots && !body.deleteFirst && { keepMs: replacedDataKeptMs }),
     ...(body.deleteFirst && { deletesFirst: true }),

@@ -8,7 +8,9 @@ import { checkRestoreAccess, checkSpec } from "../../../../api/server/rbac/admis
 import { unfiltered } from "../../../../api/server/rbac/checks.ts";
 import type { TokenScope } from "../../../../api/server/rbac/scope.ts";
 import { listReplacedData } from "../../../../model/state/backups/replaced-data.ts";
+import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 import { findNamedRestore, findRestoreRecord } from "../../../../model/state/backups/restores.ts";
+import { findRestorePoint } from "../../../../model/state/restore-points/progress.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import {
   authorizeBackupAccess,
@@ -40,13 +42,7 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
       auditEntry(
         "restore",
         { kind: "volume", name: body.as ?? params.volume },
-        ...restore.data.map(({ repository, id, source, node, isEmptied }) =>
-          restore.upgrade
-            ? `upgrade PostgreSQL in ${source} on ${node}`
-            : isEmptied
-              ? `empty ${source} on ${node}`
-              : `from ${repository ? "backup" : "snapshot"} ${id} of ${source} on ${node}`,
-        ),
+        ...restore.data.map((data) => describeSource(restore, data)),
         isContinued ? "continue" : restore.data.some(({ hadData }) => hadData) && "replace",
       ),
     handle: async (request, context) => {
@@ -87,6 +83,13 @@ export const databaseRestoreHandlers: Handlers<"databaseRestores", BackupContext
     handle: async (request, { state, submit, catchUp }) => {
       const { volume, id } = request.params;
       await catchUp(request);
+      const point = findRestorePoint(state.get(), id);
+      if (point?.data.some((saved) => saved.volume === volume)) {
+        const { namespace } = point;
+        const outcome = await submit({ kind: "drop_restore_point", namespace, id }, request);
+        if (outcome.kind === "rejected") throw rejectionError(outcome);
+        return {};
+      }
       const copies = listReplacedData(state.get()).filter(
         (replaced) => replaced.id === id && replaced.volume === volume,
       );
@@ -121,4 +124,12 @@ function authorize(request: Parameters<typeof authorizeBackupAccess>[0], scope: 
   authorizeBackupAccess(request, scope);
   const restore = findRestoreRecord(scope.facts.state, request.body.as ?? request.params.volume);
   if (restore !== undefined) checkRestoreAccess(scope, restore);
+}
+
+function describeSource({ upgrade }: Restore, data: RestoredData): string {
+  const { repository, id, source, node, isEmptied, point } = data;
+  if (upgrade) return `upgrade PostgreSQL in ${source} on ${node}`;
+  if (isEmptied) return `empty ${source} on ${node}`;
+  const local = point === undefined ? "snapshot" : "restore point";
+  return `from ${repository ? "backup" : local} ${id} of ${source} on ${node}`;
 }

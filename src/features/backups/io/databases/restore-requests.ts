@@ -22,9 +22,11 @@ import {
 import { clusterVersionOf } from "../../../../model/state/fsm/cluster-version.ts";
 import {
   type ClusterState,
+  type Command,
   locationNodeName,
   recordNameOf,
 } from "../../../../model/state/index.ts";
+import { planEnd } from "../../restore-plan/release-data.ts";
 import { replanServices, requireCurrentPlan } from "../../restore-plan/services.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseData } from "./choose-data.ts";
@@ -108,7 +110,8 @@ export async function takeOver(context: BackupContext, request: BeginRequest, ea
 async function isRepetition(context: BackupContext, request: BeginRequest, restore: Restore) {
   const { params, body } = request;
   const { as: volume = params.volume, id, atMs } = body;
-  if (id !== undefined && id === restore.undoes) return true;
+  if (id !== undefined && [restore.undoes, ...restore.data.map(({ point }) => point)].includes(id))
+    return true;
   if (id === undefined && !body.onlyContinue) {
     const chosen = await chooseData(context, request);
     if (chosen === undefined) return false;
@@ -137,6 +140,10 @@ export async function advanceRestore(
   const { phase } = body;
   const before = await findOwnRestore(context, request);
   const state = context.state.get();
+  if (phase === undefined && before.release && hasBegun(before) && !before.isReverted) {
+    await commit(context, planEnd(state, before, context.clock.now()), request);
+    return before;
+  }
   const stops = phase === "saving" || phase === "dumping" || phase === "replacing";
   if (stops && !hasBegun(before)) {
     requireUnblocked(context, before.data, { stops: false });
@@ -242,22 +249,28 @@ async function findOwnRestore(
 
 /** Returns the record as `apply` has left it, which decides, for example, what stays stopped. */
 async function record(
-  { submit, state, clock }: BackupContext,
+  context: BackupContext,
   change: Pick<RestoreCommand, "restore" | "hasEnded" | "isTakeover">,
-  { author, signal }: CallerContext,
+  caller: CallerContext,
 ): Promise<Restore> {
+  const { state, clock } = context;
   const { restore, hasEnded } = change;
   const { author: _author, isServer: _isServer, ...of06 } = restore;
   const known =
     clusterVersionOf(state.get()) >= authorAndServerMinVersion
       ? change
       : { restore: of06, ...(hasEnded && { hasEnded }) };
-  const outcome = await submit(
-    { kind: "record_restore", ...known, nowMs: clock.now() },
-    { author, signal },
-  );
-  if (outcome.kind === "rejected") throw rejectionError(outcome);
-  await whenCell(state, ({ index }) => index >= outcome.index, { signal });
+  await commit(context, { kind: "record_restore", ...known, nowMs: clock.now() }, caller);
   const isOwn = ({ id, attempt }: Restore) => id === restore.id && attempt === restore.attempt;
   return state.get().restores?.find(isOwn) ?? restore;
+}
+
+async function commit(
+  { submit, state }: BackupContext,
+  command: Command,
+  { author, signal }: CallerContext,
+): Promise<void> {
+  const outcome = await submit(command, { author, signal });
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  await whenCell(state, ({ index }) => index >= outcome.index, { signal });
 }

@@ -5,13 +5,14 @@ import { type Abortable, abortOnDispose, assert, whenCell } from "../../../../li
 import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
 import { isSameReplacedData } from "../../../../model/state/backups/replaced-data.ts";
 import type { RestoredData, RestorePhase } from "../../../../model/state/backups/restore-record.ts";
-import { isDeletedFirst } from "../../../../model/state/backups/restores.ts";
+import { isDeletedFirst, isPointCopy } from "../../../../model/state/backups/restores.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
 import { nodesSharing } from "../../../volumes/io/volume-locks.ts";
 import { BackupError } from "../../errors.ts";
 import type { BackupDeps, Reporting } from "../backup-deps.ts";
 import { downloadAhead } from "../download.ts";
 import { ensureStatus } from "../record-status.ts";
+import { buildPointFiles } from "../release-data/restore-copy.ts";
 import { requireRoomAfterDeletion } from "../restore-room.ts";
 import { restoreVolume } from "../restore-volume.ts";
 import { clearDataDirectory, removeFence } from "../upgrade/upgrade-files.ts";
@@ -96,7 +97,8 @@ const steps: Readonly<Record<RestoreStep, Step>> = {
     } else if (repository !== undefined) {
       options.report({ step: "downloading", volume });
       await downloadAhead(deps, await toRestoreRequest(deps, subject, options), options);
-    } else if (subject.restore.undoes !== undefined)
+    } else if (isPointCopy(subject.data)) await buildPointFiles(deps, subject, options);
+    else if (subject.restore.undoes !== undefined)
       await requireReplacedFiles(deps, subject, options);
     // A backup that stops the tasks may have begun meanwhile.
     const isFree = ({ volumeLocks = [] }: ClusterState) =>
@@ -137,7 +139,7 @@ async function replaceWithBackup(deps: BackupDeps, subject: SourcedSubject, opti
   );
 }
 
-/** Brings back replaced data, or empties a cache. The lock stops the tasks that the record does not. */
+/** Brings back replaced data or a copy, or empties a cache. The lock stops the tasks that the record does not. */
 async function replaceWithoutBackup(
   deps: BackupDeps,
   subject: SourcedSubject,
@@ -155,7 +157,12 @@ async function replaceWithoutBackup(
   await lock.waitUntilStopped();
   if (restore.upgrade) return await clearDataDirectory(deps, subject, lock);
   if (data.isEmptied) return await emptyFiles(deps, subject, lock);
+  if (isPointCopy(data)) await buildPointFiles(deps, subject, lock);
   await swapFiles(deps, subject, lock);
+  if (isPointCopy(data)) {
+    const message = `${volume} on ${node} has the data of the restore point ${data.point} again.`;
+    return deps.recordEvent("VolumeRestored", volume, message);
+  }
   const source = { id: restore.undoes ?? "", volume, node };
   const replaced = deps.state.get().replacedData?.find((kept) => isSameReplacedData(kept, source));
   if (replaced !== undefined) await continueLineage(deps, replaced, lock);

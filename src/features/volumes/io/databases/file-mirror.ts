@@ -3,10 +3,15 @@
 import {
   closeSync,
   constants,
+  copyFileSync,
   fdatasyncSync,
   ftruncateSync,
+  linkSync,
+  lstatSync,
   openSync,
+  readdirSync,
   readSync,
+  rmSync,
   statfsSync,
   unlinkSync,
   writeFileSync,
@@ -23,6 +28,22 @@ export type Pass = {
   readonly settledBeforeMs: number;
   /** Does nothing that can wait. */
   readonly isFinal: boolean;
+  /** No writer is running. */
+  readonly isIdle?: boolean;
+};
+
+/** What a mirror leaves on the disk beside its files. This is a stored format. */
+export type SavedMirror = {
+  readonly listings: readonly (readonly (readonly [path: string, stamp: string])[])[];
+  /** The stamps that every later write is certain to change. */
+  readonly trusted: readonly string[];
+};
+
+export type Resumption = {
+  /** The file system has reflinks. */
+  readonly clones: boolean;
+  /** The files of an earlier mirror, which this one shares while they have these stamps. */
+  readonly base: { readonly directory: string; readonly trusted: ReadonlySet<string> } | undefined;
 };
 
 /** Both chunks stay in the processor's cache while they are compared. */
@@ -46,6 +67,7 @@ export class FileMirror {
   /** For each tree, the files of the last full pass whose stamps prove nothing. */
   readonly #recent: string[][];
   readonly #chunks = [Buffer.alloc(chunkBytes), Buffer.alloc(chunkBytes)] as const;
+  #resumption: Resumption = { clones: false, base: undefined };
 
   constructor(directory: string, trees: readonly Tree[]) {
     this.#directory = directory;
@@ -57,6 +79,24 @@ export class FileMirror {
   /** What the last pass has found in each tree. */
   get listings(): readonly TreeListing[] {
     return this.#listings;
+  }
+
+  /** Takes over whatever files its directory has, of which a pass then writes only the changes. */
+  resume(resumption: Resumption): void {
+    this.#resumption = resumption;
+    this.#copies = new Map(readdirSync(this.#directory).map((inode) => [inode, undefined]));
+  }
+
+  /** Deletes the files that the last pass has not found, and describes the others. */
+  save(): SavedMirror {
+    for (const inode of readdirSync(this.#directory))
+      if (!this.#copies.has(inode)) unlinkSync(join(this.#directory, inode));
+    const trusted = [...this.#copies.values()].filter((stamp) => stamp !== undefined);
+    return { listings: this.#listings.map((listing) => [...listing]), trusted };
+  }
+
+  load({ listings }: SavedMirror): void {
+    for (const [index, entries] of listings.entries()) this.#listings[index] = new Map(entries);
   }
 
   /** The disk space that the files take, and the CPU time of a walk, which no cold cache prolongs. */
@@ -137,14 +177,33 @@ export class FileMirror {
       this.#copies.set(inode, stamp);
       return true;
     }
+    const copy = join(this.#directory, inode);
+    if (this.#share(inode, stamp)) return true;
     using file = pin(at);
     if (!file?.stats.isFile() || inodeOf(file.stats) !== inode) return false;
-    const copy = join(this.#directory, inode);
-    if (!earlier.has(inode)) writeFileSync(copy, "", { mode: 0o600 });
-    this.#copyChanges(file.path, copy, { size: Number(seen.size), ...pass });
+    // A write to a shared file would change the earlier mirror too.
+    const isOwn = earlier.has(inode) && lstatSync(copy).nlink === 1;
+    // A clone holds up the file's writers, and cannot be interrupted at the end of a pause.
+    const mayClone = this.#resumption.clones && !pass.isFinal && (pass.isIdle || !isOwn);
+    if (!isOwn || mayClone) rmSync(copy, { force: true });
+    if (!mayClone || !tryClone(file.path, copy)) {
+      writeFileSync(copy, "", { mode: 0o600, flag: "a" });
+      this.#copyChanges(file.path, copy, { size: Number(seen.size), ...pass });
+    }
     const isSettled = Number(seen.ctimeMs) < pass.settledBeforeMs && !pass.mapped.has(seen.ino);
     const isTrusted = isSettled && typesWithTimelyStamps.has(statfsSync(file.path).type);
     this.#copies.set(inode, isTrusted ? stamp : undefined);
+    return true;
+  }
+
+  /** Links the file of the earlier mirror, if nothing has written to its original since. */
+  #share(inode: string, stamp: string): boolean {
+    const { base } = this.#resumption;
+    if (!base?.trusted.has(stamp)) return false;
+    const copy = join(this.#directory, inode);
+    rmSync(copy, { force: true });
+    linkSync(join(base.directory, inode), copy);
+    this.#copies.set(inode, stamp);
     return true;
   }
 
@@ -171,6 +230,16 @@ export class FileMirror {
       fdatasyncSync(target);
       unsyncedBytes = 0;
     }
+  }
+}
+
+/** Some files refuse, such as those of btrfs without checksums. */
+function tryClone(from: string, to: string): boolean {
+  try {
+    copyFileSync(from, to, constants.COPYFILE_FICLONE_FORCE);
+    return true;
+  } catch {
+    return false;
   }
 }
 

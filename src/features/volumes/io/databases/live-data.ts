@@ -8,6 +8,7 @@ import type { VolumeView } from "../../../../api/contract/index.ts";
 import type { Abortable } from "../../../../lib/index.ts";
 import { isDatabase } from "../../../../model/spec/database.ts";
 import { nestedPaths } from "../../../../model/state/backups/data-locations.ts";
+import { hasTaskEnded } from "../../../../model/state/has-task-ended.ts";
 import {
   type Task,
   tasksWithVolumes,
@@ -17,7 +18,7 @@ import {
 import type { StorageKind } from "../../../../model/state/volumes/storage-record.ts";
 import type { LocalVolumes } from "../local-volumes.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
-import { hasTaskEnded, nodesSharing } from "../volume-locks.ts";
+import { nodesSharing } from "../volume-locks.ts";
 
 export type DataName = {
   /** The name of its storage record. */

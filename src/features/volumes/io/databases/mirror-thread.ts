@@ -1,12 +1,13 @@
 // The worker threads that copy or link files, so that the daemon does not wait for them.
 
 import { once } from "node:events";
-import { mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { constants, getPriority, setPriority } from "node:os";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import { type Abortable, codeOf, raceAbort } from "../../../../lib/index.ts";
+import { writeFileAtomicSync } from "../../../../lib/io/atomic-file.ts";
 import { finishTree, placeFiles, pruneToEntries } from "./assemble-tree.ts";
-import { FileMirror, type Pass } from "./file-mirror.ts";
+import { FileMirror, type Pass, type SavedMirror } from "./file-mirror.ts";
 import { type LinkedTree, LinkMirror, type LinkPass } from "./link-mirror.ts";
 import type { TreeListing } from "./tree-listing.ts";
 import type { Tree } from "./walk-tree.ts";
@@ -19,6 +20,7 @@ export type StagedTree = Tree & {
 };
 
 type CopySetup = { readonly directory: string; readonly trees: readonly StagedTree[] };
+type Base = { readonly files: string; readonly listing: string };
 type Commands = Record<string, (...args: never[]) => unknown>;
 
 /** Makes the collector free the stamps of earlier passes. Those of the most files take half of it. */
@@ -26,6 +28,13 @@ const resourceLimits = { maxOldGenerationSizeMb: 128, maxYoungGenerationSizeMb: 
 
 export function startMirrorThread(copy: CopySetup) {
   return startThread<ReturnType<typeof createCopyCommands>>({ copy });
+}
+
+/** The disk space that a tree takes. @throws Error if it has too many files for a mirror. */
+export async function measureTree(root: string, options: Abortable): Promise<number> {
+  const trees = [{ root, copy: "", attributes: "" }];
+  await using mirror = startMirrorThread({ directory: "", trees });
+  return (await mirror.call("measure", options)).bytes;
 }
 
 export function startLinkThread(link: readonly LinkedTree[]) {
@@ -57,15 +66,25 @@ function startThread<Own extends Commands>(mirror: object) {
 }
 
 function createCopyCommands({ directory, trees }: CopySetup) {
-  mkdirSync(directory);
   const mirror = new FileMirror(directory, trees);
+  const createDirectory = () => mkdirSync(directory, { recursive: true, mode: 0o700 });
   const forEachTree = (step: (listing: TreeListing, tree: StagedTree) => void) => {
     for (const [index, tree] of trees.entries()) step(mirror.listings[index] ?? new Map(), tree);
   };
   const finalPass = { mapped: new Set<bigint>(), settledBeforeMs: 0, isFinal: true };
   return {
     measure: () => mirror.measure(),
-    update: (pass: Omit<Pass, "isFinal">) => mirror.update({ ...pass, isFinal: false }),
+    resume: ({ clones, base }: { readonly clones: boolean; readonly base: Base | undefined }) => {
+      createDirectory();
+      const trusted = new Set(base ? readSaved(base.listing).trusted : []);
+      mirror.resume({ clones, base: base && { directory: base.files, trusted } });
+    },
+    save: (path: string) => writeFileAtomicSync(path, JSON.stringify(mirror.save())),
+    load: (path: string) => mirror.load(readSaved(path)),
+    update: (pass: Omit<Pass, "isFinal">) => {
+      createDirectory();
+      mirror.update({ ...pass, isFinal: false });
+    },
     captureAll: () => {
       using _priority = raisePriority();
       mirror.update(finalPass);
@@ -86,6 +105,10 @@ function createCopyCommands({ directory, trees }: CopySetup) {
       forEachTree((listing, { attributes }) => pruneToEntries(listing, attributes)),
     finishTrees: () => forEachTree((listing, { copy }) => finishTree(listing, copy)),
   };
+}
+
+function readSaved(path: string): SavedMirror {
+  return JSON.parse(readFileSync(path, "utf8"));
 }
 
 function createLinkCommands(trees: readonly LinkedTree[]) {

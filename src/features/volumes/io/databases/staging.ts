@@ -7,18 +7,16 @@ import { isPathWithin, readMounts } from "../../../../agent/runtime/io/mount-tab
 import { type Abortable, abortOnDispose, ignoreCodes, messageOf } from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
-import { formatBytes, formatSeconds } from "../../../../lib/units.ts";
+import { formatBytes } from "../../../../lib/units.ts";
 import { requireFreeSpace } from "../../../../transport/blobs/io/free-space.ts";
 import { applyAttributes, collectAttributes } from "./copy-attributes.ts";
 import {
   type Copier,
-  findMappedInodes,
   findPauseRefusal,
   type ListContainers,
   type PauseDeps,
-  repeatPass,
-  settleMs,
 } from "./copy-paused.ts";
+import { createCopier, describeTooManyFiles, hasTooManyFiles } from "./mirror-copier.ts";
 import { mountOverlay } from "./sqlite-overlay.ts";
 import type { Tree } from "./walk-tree.ts";
 
@@ -46,8 +44,6 @@ export type StagedCopy = AsyncDisposable &
 
 /** A symbolic link in a staging directory, to a part of it that lies on another file system. */
 export const outsideLinkName = "outside";
-/** A pause has two walks, and each does more than the first. */
-const walksPerPause = 2.5;
 /** What stays free for the database, beyond the reserve of the Raft log. */
 const headroomBytes = 256 * 2 ** 20;
 const spaceCheckMs = 250;
@@ -77,34 +73,14 @@ export async function stageFiles(
   const mirror = held.use(startMirrorThread({ directory: join(directory, "files"), trees }));
   const { bytes, walkMs } = await mirror.call("measure", options);
   if (bytes > maxBytes) throw new Error(`It is larger than ${formatBytes(maxBytes)}.`);
-  const hasTooManyFiles = walksPerPause * walkMs > limitMs;
-  const tooManyFiles = `It has too many files for a pause of ${formatSeconds(limitMs)}`;
-  if (hasTooManyFiles && request.isOptional) throw new Error(`${tooManyFiles}.`);
+  const timing = { walkMs, limitMs };
+  if (hasTooManyFiles(timing) && request.isOptional)
+    throw new Error(`${describeTooManyFiles(timing)}.`);
   await requireFreeSpace(parent, bytes + headroomBytes);
   const lowSpace = watchFreeSpace(deps, parent, { signal: abortOnDispose(held) });
   const copying = { signal: AbortSignal.any([options.signal, lowSpace]) };
 
-  const update = async (containers: typeof writers) => {
-    // The order matters: a file that is mapped after this time gets a later timestamp.
-    const settledBeforeMs = Date.now() - settleMs;
-    const mapped = await findMappedInodes(deps.runtime.pauses, containers);
-    await mirror.call("update", copying, { mapped, settledBeforeMs });
-  };
-  const ofAllFiles: Omit<Copier, "listContainers"> = {
-    settle: (containers) => repeatPass(deps.clock, limitMs, () => update(containers)),
-    capture: async () => {
-      await mirror.call("captureAll", copying);
-      return await mirror.call("findChange", copying, { skipsRecent: false });
-    },
-  };
-  const ofRecentFiles: Omit<Copier, "listContainers"> = {
-    settle: (containers) => update(containers).then(() => true),
-    capture: () => mirror.call("captureRecent", copying).then(() => undefined),
-    verify: async () => {
-      const changed = await mirror.call("findChange", copying, { skipsRecent: true });
-      return changed && `${tooManyFiles}, and ${changed} has changed while they were compared.`;
-    },
-  };
+  const { update, ...copier } = createCopier(deps, mirror, timing, copying);
   const finish: StagedCopy["finish"] = async (restOf = (_, root) => root) => {
     for (const tree of trees) await collectAttributes(tree, copying);
     await mirror.call("placeFiles", copying);
@@ -116,7 +92,6 @@ export async function stageFiles(
       await mountOverlay({ ...tree, root: restOf(tree.volume, tree.root) }, directory, copying);
   };
   await update(writers);
-  const copier = hasTooManyFiles ? ofRecentFiles : ofAllFiles;
   return Object.assign(held.move(), { ...copier, ...copying, listContainers, finish, baseOf });
 }
 

@@ -3,12 +3,12 @@
 import type { Abortable } from "../../../../lib/index.ts";
 import { storageKind } from "../../../../model/spec/index.ts";
 import { poolVolumePrefix } from "../../../../model/spec/storage/pool-names.ts";
+import { hasTaskEnded } from "../../../../model/state/has-task-ended.ts";
 import { describeLoss, nodeName, tasksWithVolumes } from "../../../../model/state/index.ts";
 import { groupOfVolume, locationOn } from "../../../../model/state/replication/groups.ts";
 import type { ReplicationHost } from "../../../replication/host.ts";
 import { onChange } from "../../storage-controllers.ts";
 import { describeSuperseded, holdsData } from "../../storage-guard.ts";
-import { hasTaskEnded } from "../volume-locks.ts";
 import { supersedeName } from "./plain-names.ts";
 import type { PoolContext } from "./pool-context.ts";
 import type { PoolMounts } from "./pool-mounts.ts";
