@@ -4,7 +4,7 @@ import type { RestoreStep } from "../../api/contract/storage/database-restores.t
 import type { RestorePhase } from "../../model/state/backups/restore-record.ts";
 
 /** What the run of a restore does for an upgrade. */
-export type UpgradeActions = {
+type UpgradeActions = {
   /** Records a phase, and waits until the services that it holds have stopped. */
   enter(phase: "dumping" | "replacing" | "starting"): Promise<unknown>;
   runStep(step: RestoreStep): Promise<void>;

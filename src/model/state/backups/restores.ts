@@ -101,7 +101,7 @@ export function upgradeCommand(service: ServiceKey): string {
 }
 
 /** The service whose major version a restore changes. */
-export function findUpgraded({ upgrade, data }: Restore): ServiceKey | undefined {
+function findUpgraded({ upgrade, data }: Restore): ServiceKey | undefined {
   return upgrade && data[0]?.service;
 }
 

@@ -228,7 +228,8 @@ create event trigger hide on ddl_command_end execute function hide();`);
     await deployOld(compose());
     mkdirSync(join(folder, "repository"));
     await cluster.must("echo RESTIC_PASSWORD=secret | skein secret set backups");
-    await cluster.must(`skein backup --to ${folder}/repository --secret backups`);
+    // It exits with 1, because it does not cover the host path above.
+    await cluster.type(`skein backup --to ${folder}/repository --secret backups`, {});
     const transcript = findTranscriptRunBy(import.meta.filename, "docs/how-to/update-a-service.md");
     const results = await runTranscript(transcript.blocks, {
       type: cluster.type,

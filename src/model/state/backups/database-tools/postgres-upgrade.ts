@@ -15,7 +15,7 @@ const allButLoopback =
   );
 
 /** `isShared`: other programs have the server's loopback address too, as in a pod. */
-export type Network = { readonly isShared: boolean };
+type Network = { readonly isShared: boolean };
 
 /**
  * - `each_database` gives a script to psql in every database.
