@@ -204,7 +204,9 @@ create event trigger hide on ddl_command_end execute function hide();`);
       const rows = (await sql("table visits")).split("\n");
       t.strictSame([...new Set(written).difference(new Set(rows))], []);
       t.equal(await cluster.must(`ls ${hosts.dataPath(1)}/skein-upgrades`), "");
-      await undo(t, output);
+      if (victim === "CLI") return await undo(t, output);
+      await cluster.must("skein rollback --data --yes");
+      await check(t, 15);
     });
   }
 
