@@ -15,7 +15,7 @@ import {
   findDatabaseRevision,
   keepsNewData,
 } from "../../model/state/releases/database-revision.ts";
-import { wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
+import { restoredRevisionOf, wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
 import { describeDataLeftBehind } from "../../model/state/restore-points/describe.ts";
 import { isSchedulable, mayHaveRun } from "../../scheduler/index.ts";
 import { rollbackAction, type SuggestedAction } from "./actions.ts";
@@ -115,11 +115,6 @@ export function formatRolloutName(service: Service): string {
   return source === undefined
     ? `The update to revision ${service.revision}`
     : `The rollback to revision ${source}`;
-}
-
-/** Returns the revision that the current one restored. */
-export function restoredRevisionOf({ revisions }: Service): number | undefined {
-  return revisions?.at(-1)?.source;
 }
 
 /** Whether the current revision is a restart of the previous one. */

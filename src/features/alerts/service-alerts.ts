@@ -12,6 +12,8 @@ import {
   taskRecoveryMs,
   templateOf,
 } from "../../model/state/index.ts";
+import { restoredRevisionOf } from "../../model/state/releases/undone-revisions.ts";
+import { describeDataLeftBehind } from "../../model/state/restore-points/describe.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
 import {
   logsAction,
@@ -37,7 +39,6 @@ import {
   formatRolloutName,
   isRestartRevision,
   keepsNewImage,
-  restoredRevisionOf,
   suggestRestore,
   suggestRollback,
 } from "./rollback.ts";
@@ -176,7 +177,10 @@ function describePause(
 ): AlertText {
   const { state } = context;
   const { service } = subject;
-  if (restoredRevisionOf(service) !== undefined) return describeFailedRollback(subject, failed);
+  if (restoredRevisionOf(service) !== undefined) {
+    const text = describeFailedRollback(subject, failed);
+    return { ...text, remedy: describeDataLeftBehind(state, service) ?? text.remedy };
+  }
   if (service.spec.update.failureAction === "rollback" && keepsNewImage(state, service))
     return describePausedDatabase(subject, failed, describeUndo(state, service));
   const text = describeFailedUpdate(subject, failed);

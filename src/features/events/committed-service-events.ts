@@ -13,6 +13,7 @@ import {
   type Task,
   tasksOf,
 } from "../../model/state/index.ts";
+import { findMembership } from "../../model/state/releases/release.ts";
 import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { runFailureOf, stopFailureOf } from "../../model/state/stored-reasons.ts";
 import { type EventDraft, type EventObject, serviceObject, taskObject } from "./event.ts";
@@ -204,7 +205,9 @@ function findLatestFailure(
   revision: number,
 ): { readonly why: string; readonly failure?: TaskFailure } {
   const tasks = tasksOf(state, key).filter((task) => task.revision === revision);
-  if (tasks.length === 0) return { why: "no new task was started." };
+  // The tasks are gone by the time that their data has returned.
+  const hasRun = findMembership(state, key)?.release.data?.hasRun;
+  if (tasks.length === 0 && !hasRun) return { why: "no new task was started." };
   const reasons = new Map<string, Task>();
   for (const task of inCreationOrder(state, tasks)) {
     const { stopReason = "" } = task;

@@ -21,6 +21,7 @@ import {
 } from "../../model/state/index.ts";
 import { runsAtMostOnce } from "../../model/state/migrations.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
+import { listAwaitingSave, withData } from "../../model/state/restore-points/progress.ts";
 import { allStorageMounts, mustExistAlready } from "../../model/state/volumes/storage-mounts.ts";
 import { planInSteps } from "../plan.ts";
 import { isUpToDate, type SchedulerSettings } from "../scheduler-view.ts";
@@ -78,7 +79,7 @@ export function* whatIf(input: WhatIfInput, scenario: WhatIfScenario): Steps<Wha
     state = applied.state;
     yield;
   }
-  state = withoutTimeDependence(state, unmovable);
+  state = withDataSaved(withoutTimeDependence(state, unmovable));
   const gone = new Set(scenario.kill);
   const [sample] = input.observations.reports.values();
   const reports = new Map([
@@ -206,6 +207,14 @@ function withoutTimeDependence(
     services.set(key, { ...service, spec: { ...rest, ...suspended } });
   }
   return { ...state, services: services.finish() };
+}
+
+/** Assumes that every release gets its restore point. */
+function withDataSaved(state: ClusterState): ClusterState {
+  return listAwaitingSave(state).reduce(
+    (next, release) => withData(next, release, { ...release.data, phase: "saved" }),
+    state,
+  );
 }
 
 function* simulateObservations(

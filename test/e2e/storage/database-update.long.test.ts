@@ -1,22 +1,17 @@
 // Updates a real PostgreSQL: a failing image and its undoing.
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { databasesUnavailable } from "../../../scripts/databases.ts";
-import { isInstalled } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
 import { GuideHosts, postgresImage } from "../guide-hosts.ts";
 import { buildImage } from "../images/build.ts";
 import { skip as poolsUnavailable } from "../replication/cluster.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
 
-const skip =
-  notLong ??
-  testHostsUnavailable() ??
-  databasesUnavailable() ??
-  (!isInstalled("restic") && "needs restic");
+const skip = notLong ?? testHostsUnavailable() ?? databasesUnavailable() ?? false;
 const timeout = 1_200_000;
 t.setTimeout(timeout);
 
@@ -57,7 +52,6 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
     writeFileSync(join(folder, "Dockerfile"), dockerfile);
     await cluster.must(`docker build -t ${image} - < Dockerfile`);
   }
-  mkdirSync(join(folder, "repository"));
   writeFileSync(join(folder, "compose.yaml"), compose);
   writeFileSync(join(folder, "db-password.txt"), "first\n");
   const sql = (text: string) => cluster.must(`skein exec shop/db psql -U shop -At -c "${text}"`);
@@ -76,30 +70,21 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
     t.equal(await readOrders(), "teapot");
   });
 
-  /** Adds an order, lets an update damage the files, and runs the command that `up` names. */
-  async function failAndUndo(t: Test, kind: "backup" | "snapshot") {
-    await sql(`insert into orders values ('before the ${kind}')`);
+  /** Adds an order, and lets an update damage the files. */
+  async function failUpdate(t: Test, order: string) {
+    await sql(`insert into orders values ('${order}')`);
     const failed = await cluster.type("TAG=17.9 skein up", {});
-    t.comment(failed.output);
-    t.match(failed, { status: 1, output: new RegExp(`with the ${kind} from before the update`) });
-    const [command = "false"] = /skein volume restore .*/.exec(failed.output) ?? [];
-    await cluster.untilPrinted("skein status --json || true", new RegExp(command));
-    await cluster.must("skein volume backup shop_data");
-    t.comment(await cluster.must(`${command} --yes`));
-    t.match(await readOrders(), `before the ${kind}`);
+    t.match(failed, { status: 1, output: /Its data went back too/ });
+    t.match(await readOrders(), order);
     t.match(await cluster.must("skein ls"), / db .* 1\/1 .* postgres:17@/);
   }
 
-  await t.test("one command undoes a failed update from its backup", async (t) => {
-    await cluster.must("echo RESTIC_PASSWORD=secret | skein secret set backups");
-    await cluster.must(`skein backup --to ${folder}/repository --secret backups`);
-    await failAndUndo(t, "backup");
-  });
+  await t.test("a failed update returns the files by itself", (t) => failUpdate(t, "cup"));
 
   await t.test("in a pool, it does so from a snapshot", { skip: poolsUnavailable }, async (t) => {
     const pooled = compose.replace("{data: {}}", "{data: {x-snapshots: {hourly: 1}}}");
     writeFileSync(join(folder, "compose.yaml"), pooled);
     await cluster.must("skein up");
-    await failAndUndo(t, "snapshot");
+    await failUpdate(t, "saucer");
   });
 });

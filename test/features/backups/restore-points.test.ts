@@ -1,5 +1,5 @@
 import t from "tap";
-import { retentionsOf } from "../../../src/features/backups/repository-users.ts";
+import { repositoryUsers, retentionsOf } from "../../../src/features/backups/repository-users.ts";
 import { startRestorePoints } from "../../../src/features/backups/restore-points.ts";
 import { planExpiry } from "../../../src/features/backups/retention.ts";
 import { Cell, nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
@@ -79,13 +79,11 @@ t.test("the backup from before a failed update outlasts all later ones", async (
   t.teardown(() => controller[Symbol.asyncDispose]());
   await advance(10 * dayMs);
   const success = { atMs: 9 * dayMs, id: "9", bytes: 1 };
-  const users = volumeBackups(shop.state).map((each) => ({
-    ...each,
-    status,
-    success,
-    spared: [],
-  }));
-  const series = { volume: "shop_data", replica: "1", ...status };
+  const recorded = { ...status, cluster: shop.state.clusterId, success };
+  for (const { name, location } of volumeBackups(shop.state))
+    shop.submit({ kind: "record_backup", name, nodeId: location.nodeId, status: recorded });
+  const users = repositoryUsers(shop.state, recorded);
+  const series = { volume: "shop_data", replica: "1", ...status, cluster: recorded.cluster };
   const backups = Array.from({ length: 10 }, (_, day) => {
     const content = { method: "live", isEmpty: false, siblings: [] };
     return { ...series, ...content, id: String(day), atMs: day * dayMs };

@@ -9,6 +9,7 @@ import { hasBegun } from "../backups/restores.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findMembership, releasesOf } from "../releases/release.ts";
 import type { DataProgress } from "../releases/release-commands.ts";
+import { restoredRevisionOf } from "../releases/undone-revisions.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import {
   findRestorePoint,
@@ -18,11 +19,13 @@ import {
   listUnsettled,
   listUpdated,
   type ReleaseWithData,
+  withData,
 } from "../restore-points/progress.ts";
 import type { ReleaseData, ReleaseDataChange, RestorePoint } from "../restore-points/records.ts";
 import { listChangeableData, mayCauseWrites } from "../restore-points/release-data.ts";
 import { isBeingRestored, withoutRestorePoints, withRoomFor } from "../restore-points/retention.ts";
 import type { Task } from "../task.ts";
+import { resume } from "./apply-rollout.ts";
 import type { Command } from "./command.ts";
 
 type Change<Step> = ReleaseDataChange & { readonly step: Step };
@@ -207,7 +210,18 @@ export function recordReturn(before: ClusterState, restore: Restore) {
     else if (data.id !== undefined && points.has(data.id) && restore.release === undefined)
       state = withData(state, found, { ...data, returnedBy: id });
   }
-  return state;
+  return restore.data.some(({ point }) => point) ? resumeRollbacks(state, restore) : state;
+}
+
+/** An old version that has failed on the newer data gets another chance on its own. */
+function resumeRollbacks(state: ClusterState, { databases, clients }: Restore): ClusterState {
+  let { services } = state;
+  for (const { key } of [...databases, ...clients]) {
+    const service = services.get(key);
+    if (service?.pauseCause === "failed" && restoredRevisionOf(service) !== undefined)
+      services = withEntry(services, key, resume(service, state.index));
+  }
+  return { ...state, services };
 }
 
 function withoutRemovedWitnesses(before: ClusterState): ClusterState {
@@ -242,15 +256,4 @@ function findRelease(
 ): ReleaseWithData | undefined {
   const release = releasesOf(state, namespace).findLast(matches);
   return release?.data && { ...release, namespace, data: release.data };
-}
-
-function withData(
-  state: ClusterState,
-  { namespace, number }: ReleaseWithData,
-  data: ReleaseData,
-): ClusterState {
-  const history = releasesOf(state, namespace).map((release) =>
-    release.number === number ? { ...release, data } : release,
-  );
-  return { ...state, releases: withEntry(state.releases ?? new Map(), namespace, history) };
 }

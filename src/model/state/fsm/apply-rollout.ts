@@ -48,7 +48,7 @@ function rollBackFailedRevision(service: Service, { atMs }: RolloutChange, index
 }
 
 /** Continues a rollout, whose failures so far no longer count. */
-function resume(service: Service, index: number): Service {
+export function resume(service: Service, index: number): Service {
   const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
   return { ...setRevisionFailed(rest, false), rollout: "normal", resumedAtIndex: index };
 }

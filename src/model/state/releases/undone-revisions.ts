@@ -14,3 +14,8 @@ export function wasRolledBack(service: Service, revision: number): boolean {
   );
   return successor?.cause === "rollback" && deployedAs(successor.revision) < deployed;
 }
+
+/** Returns the revision that the current one restored. */
+export function restoredRevisionOf({ revisions }: Service): number | undefined {
+  return revisions?.at(-1)?.source;
+}

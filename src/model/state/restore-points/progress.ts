@@ -1,9 +1,10 @@
 // Where a release stands with its restore point.
 
 import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import { withEntry } from "../../../lib/persistent-map.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { findDeployedRevision } from "../migrations.ts";
-import { findMembers, findMembership, isAtRelease } from "../releases/release.ts";
+import { findMembers, findMembership, isAtRelease, releasesOf } from "../releases/release.ts";
 import type { Release, Releases } from "../releases/release-record.ts";
 import type { Task } from "../task.ts";
 import type { ReleaseData, RestorePoint } from "./records.ts";
@@ -101,4 +102,15 @@ export function listAwaitingSave(state: ClusterState): readonly ReleaseWithData[
   return listUnsettled(state).filter(
     (release) => isSaving(release.data) && listAtRelease(state, release).length > 0,
   );
+}
+
+export function withData(
+  state: ClusterState,
+  { namespace, number }: ReleaseWithData,
+  data: ReleaseData,
+): ClusterState {
+  const history = releasesOf(state, namespace).map((release) =>
+    release.number === number ? { ...release, data } : release,
+  );
+  return { ...state, releases: withEntry(state.releases ?? new Map(), namespace, history) };
 }

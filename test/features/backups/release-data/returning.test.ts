@@ -1,11 +1,15 @@
 // When the data of a release returns by itself, and which data belongs to an earlier release.
 
 import t from "tap";
-import { selectRelease } from "../../../../src/features/backups/restore-plan/release-data.ts";
-import { serviceKey } from "../../../../src/lib/index.ts";
+import {
+  selectRelease,
+  toRestoredData,
+} from "../../../../src/features/backups/restore-plan/release-data.ts";
+import { assert, serviceKey } from "../../../../src/lib/index.ts";
 import { describeNewerData } from "../../../../src/model/state/restore-points/describe.ts";
 import { findDefaultTarget } from "../../../../src/model/state/restore-points/find-sources.ts";
 import { isReturnDue } from "../../../../src/model/state/restore-points/progress.ts";
+import { AlertHarness } from "../../alerts/alert-harness.ts";
 import { db, notes, SavingProject, web } from "./saving-project.ts";
 
 const stopsFirst = "deploy: {update_config: {order: stop-first}}";
@@ -115,3 +119,33 @@ t.test("attempts at a repair do not push out the point from before the fault", a
     [2, 4, 5].map((release) => `${release}, copy shop_data`),
   );
 });
+
+t.test(
+  "an old version that fails on the newer data names the command, which resumes it",
+  async (t) => {
+    await using project = new SavingProject();
+    await project.up({ db: db(), web: web("1") });
+    await project.up({ db: db(), web: web("bad", "deploy: {replicas: 2}") });
+    const key = serviceKey("shop", "web");
+    const { services } = project.state;
+    const service = services.get(key);
+    assert(service, "web is deployed");
+    const paused = { ...service, rollout: "paused", pauseCause: "failed" } as const;
+    project.state = { ...project.state, services: new Map(services).set(key, paused) };
+    const remedies = new AlertHarness(project).query().map(({ remedy }) => remedy);
+    t.match(remedies.join(), "skein rollback --to 1 --data -n shop");
+    const [point] = project.state.restorePoints ?? [];
+    assert(point, "the release has a restore point");
+    const restore = {
+      ...{ id: "r1", attempt: 1, scope: "shop", databases: [], clients: [{ key }], migrations: [] },
+      data: point.data.map((saved) => toRestoredData(project.state, point, saved)),
+    };
+    const nowMs = project.now;
+    for (const phase of ["downloading", "replacing", "ending"] as const)
+      project.submit({ kind: "record_restore", restore: { ...restore, phase }, nowMs });
+    const ending = { ...restore, phase: "ending" } as const;
+    project.submit({ kind: "record_restore", restore: ending, hasEnded: true, nowMs });
+    t.equal(project.state.services.get(key)?.rollout, "normal");
+    t.equal(describeNewerData(project.state, "shop", 1), undefined);
+  },
+);
