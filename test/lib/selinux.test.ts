@@ -1,5 +1,5 @@
 import t from "tap";
-import { labelForContainers, restoreLabels } from "../../src/lib/io/selinux.ts";
+import { isSelinuxEnabled, labelForContainers, restoreLabels } from "../../src/lib/io/selinux.ts";
 
 async function listCommands(isEnabled: boolean) {
   const commands: string[] = [];
@@ -14,6 +14,20 @@ async function listCommands(isEnabled: boolean) {
   await labelForContainers(["/a", "/b"], options, host);
   return commands;
 }
+
+t.test("SELinux counts as enabled only once it has a policy", async (t) => {
+  const sys = () => ({ fs: { selinux: { enforce: "0" } } });
+  const withContext = (current: string) => ({ self: { attr: { current } } });
+  const directory = t.testdir({
+    absent: { proc: withContext("unconfined\n") },
+    empty: { sys: sys(), proc: withContext("kernel\0") },
+    loaded: { sys: sys(), proc: withContext("system_u:system_r:unconfined_service_t:s0\0") },
+  });
+  const found = ["absent", "empty", "loaded"].map((root) =>
+    isSelinuxEnabled(`${directory}/${root}`),
+  );
+  t.strictSame(found, [false, false, true]);
+});
 
 t.test("files are labeled only where SELinux is enabled", async (t) => {
   t.strictSame(await listCommands(false), []);

@@ -1,10 +1,19 @@
 // Sets the SELinux labels of files that Skein creates. Does nothing where SELinux is disabled.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import type { Abortable } from "../async.ts";
 import { runProgram } from "./run-program.ts";
 
-const thisHost = { isEnabled: () => existsSync("/sys/fs/selinux/enforce"), run: runProgram };
+const thisHost = { isEnabled: () => isSelinuxEnabled(), run: runProgram };
+
+/**
+ * A kernel may start SELinux on a system that has neither a policy nor its tools. Until a policy is
+ * loaded, every process has the context `kernel`.
+ */
+export function isSelinuxEnabled(root = ""): boolean {
+  if (!existsSync(`${root}/sys/fs/selinux/enforce`)) return false;
+  return readFileSync(`${root}/proc/self/attr/current`, "utf8") !== "kernel\0";
+}
 
 /**
  * Applies the policy's labels to a directory tree. A new file inherits its directory's label, and
