@@ -7,10 +7,11 @@ import { vmUnavailable } from "../../../scripts/vm/image.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 import { build, ownVersion, pack } from "../upgrade/packages.ts";
 import { VirtualMachine } from "./virtual-machine.ts";
 
-const skip = notLong ?? vmUnavailable() ?? false;
+const skip = notLong ?? vmUnavailable() ?? testHostsUnavailable() ?? false;
 const timeout = 1_800_000;
 t.setTimeout(timeout);
 
@@ -39,7 +40,9 @@ t.test("a node on Debian 13", { skip, timeout }, async (t) => {
   const directory = shortDirectory(t);
   const tarball = pack(await build(join(directory, "build")), ownVersion);
   const deb = buildDebianPackage(tarball, "amd64", directory);
-  const vm = await VirtualMachine.boot(t);
+  const hosts = await TestHosts.start(0);
+  t.teardown(() => hosts[Symbol.asyncDispose]());
+  const vm = await VirtualMachine.boot(t, hosts);
   await vm.copy(deb, join(import.meta.dirname, "shop"));
   await vm.must(
     `${importImage}; dpkg --install skein_*.deb; skein install --issuer local --image-update-check off`,

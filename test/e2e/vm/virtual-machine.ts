@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { vmImageDirectory } from "../../../scripts/vm/image.ts";
 import { messageOf } from "../../../src/lib/index.ts";
-import { freePort } from "../../proxy/fixtures/harness.ts";
 import { formatLogTail, until } from "../../until.ts";
 import { shortDirectory, type TestScope } from "../directory.ts";
+import { neighbour, type TestHosts } from "../test-hosts.ts";
 
 const execute = promisify(execFile);
 
@@ -17,25 +17,33 @@ const execute = promisify(execFile);
 const timeoutMs = 480_000;
 const pollMs = 3_000;
 
+/** The image has these addresses. The test hosts' router is its gateway, and leads nowhere else. */
+const [address, gateway] = ["10.0.2.15", "10.0.2.2"];
+const plugIn = `ip tuntap add vm mode tap; ip address add ${gateway}/24 dev vm; ip link set vm up
+  echo 1 >/proc/sys/net/ipv4/ip_forward`;
+
 export class VirtualMachine {
   readonly #qemu: ChildProcess;
   readonly #consoleLog: string;
   readonly #controlPath: string;
-  readonly #sshOptions: readonly string[];
+  /** The arguments of `env` that run a program on the router. */
+  readonly #onRouter: readonly string[];
 
-  private constructor(directory: string, port: number) {
+  private constructor(directory: string, onRouter: readonly string[]) {
     this.#consoleLog = join(directory, "console.log");
     this.#controlPath = join(directory, "ssh.sock");
-    this.#sshOptions = listSshOptions(port);
-    const command = ["qemu-system-x86_64", ...listQemuOptions(port, this.#consoleLog)];
-    this.#qemu = spawn("setpriv", ["--pdeathsig", "KILL", ...command], {
+    this.#onRouter = onRouter;
+    const command = ["qemu-system-x86_64", ...listQemuOptions(this.#consoleLog)];
+    this.#qemu = spawn("env", [...onRouter, ...command], {
       stdio: ["ignore", "ignore", "inherit"],
     });
   }
 
-  /** Boots the image. What the guest writes is discarded when the test ends. */
-  static async boot(t: TestScope): Promise<VirtualMachine> {
-    const vm = new VirtualMachine(shortDirectory(t), await freePort());
+  /** Boots the image beside the test hosts. What the guest writes is discarded when the test ends. */
+  static async boot(t: TestScope, hosts: TestHosts): Promise<VirtualMachine> {
+    const onRouter = hosts.wrapperFor(neighbour.number);
+    await execute("env", [...onRouter, "sh", "-ec", plugIn]);
+    const vm = new VirtualMachine(shortDirectory(t), onRouter);
     const exited = once(vm.#qemu, "exit");
     t.teardown(async () => {
       vm.#qemu.kill("SIGKILL");
@@ -54,8 +62,10 @@ export class VirtualMachine {
       user === "root"
         ? ["-S", this.#controlPath, "-oControlMaster=auto", "-oControlPersist=60"]
         : [];
-    const args = [...this.#sshOptions, ...sharing, `${user}@127.0.0.1`, `set -e; ${script}`];
-    const running = execute("ssh", ["-n", ...args], { timeout: timeoutMs });
+    const args = [...listSshOptions(), ...sharing, `${user}@${address}`, `set -e; ${script}`];
+    const running = execute("env", [...this.#onRouter, "ssh", "-n", ...args], {
+      timeout: timeoutMs,
+    });
     const { stdout } = await running.catch(({ code, stdout, stderr }) => {
       throw new Error(`${script}: status ${code}\n${stdout}${stderr}`);
     });
@@ -67,6 +77,8 @@ export class VirtualMachine {
     let failure = "";
     const attempt = async () => {
       if (this.#qemu.exitCode !== null) throw new Error(`QEMU has exited.\n${this.#readConsole()}`);
+      if (this.#readConsole().includes("Kernel panic"))
+        throw new Error(`The guest has crashed.\n${this.#readConsole()}`);
       try {
         return { output: await this.must(command) };
       } catch (error) {
@@ -84,7 +96,8 @@ export class VirtualMachine {
 
   /** Copies files and directories into root's home. */
   async copy(...paths: readonly string[]): Promise<void> {
-    await execute("scp", ["-r", ...this.#sshOptions, ...paths, "root@127.0.0.1:"]);
+    const args = ["-r", ...listSshOptions(), ...paths, `root@${address}:`];
+    await execute("env", [...this.#onRouter, "scp", ...args]);
   }
 
   async reboot(): Promise<void> {
@@ -104,12 +117,18 @@ export class VirtualMachine {
   }
 }
 
-function listQemuOptions(port: number, consoleLog: string): readonly string[] {
+/** Some cloud hosts have `/dev/kvm` without the processor's support, and boot no ordinary kernel. */
+function canUseKvm(): boolean {
+  return existsSync("/dev/kvm") && /\b(?:vmx|svm)\b/.test(readFileSync("/proc/cpuinfo", "utf8"));
+}
+
+function listQemuOptions(consoleLog: string): readonly string[] {
   const options = {
-    accel: existsSync("/dev/kvm") ? "kvm" : "tcg",
+    accel: canUseKvm() ? "kvm" : "tcg",
     // A plain model that both the emulator and any current host provide.
     cpu: "Westmere",
-    smp: "2",
+    // With two emulated processors, the kernel can crash when it patches its own code.
+    smp: canUseKvm() ? "2" : "1",
     m: "3G",
     display: "none",
     kernel: join(vmImageDirectory, "kernel"),
@@ -117,8 +136,7 @@ function listQemuOptions(port: number, consoleLog: string): readonly string[] {
     append: "root=/dev/vda rw console=ttyS0 mitigations=off",
     drive: `file=${join(vmImageDirectory, "disk.img")},format=raw,if=virtio,snapshot=on`,
     device: "virtio-rng-pci",
-    // With `restrict`, the guest reaches neither the host nor its network.
-    nic: `user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${port}-10.0.2.15:22`,
+    nic: "tap,model=virtio-net-pci,ifname=vm,script=no,downscript=no",
     serial: `file:${consoleLog}`,
   };
   return [
@@ -127,9 +145,8 @@ function listQemuOptions(port: number, consoleLog: string): readonly string[] {
   ];
 }
 
-function listSshOptions(port: number): readonly string[] {
+function listSshOptions(): readonly string[] {
   const options = {
-    Port: port,
     IdentityFile: join(vmImageDirectory, "key"),
     IdentitiesOnly: "yes",
     BatchMode: "yes",
