@@ -56,6 +56,7 @@ export class WatchedNetwork {
   #owner: SocketOwner | undefined;
   #fingerprint: string | undefined;
   #found: ReadonlySet<string> = new Set();
+  #wasReadable = false;
   #targetPorts: readonly number[] = [];
   #changes = 0;
   #deadlineMs: number;
@@ -175,6 +176,7 @@ export class WatchedNetwork {
     const ports = this.#changes < debounceAfterChanges ? found : found.filter(isStable);
     if (ports.length < found.length) this.#fingerprint = undefined;
     this.#found = new Set(found.map(keyOf));
+    this.#wasReadable = true;
     const network = describeNetwork(this.#holder, ports);
     if (sameValue(network, this.network)) return;
     this.network = network;
@@ -182,11 +184,12 @@ export class WatchedNetwork {
   }
 
   /**
-   * Falls back to the declared ports, unless ports were seen before: then the task is probably
-   * exiting.
+   * Falls back to the declared ports, unless the task is probably exiting: its ports were seen
+   * before, or its network was readable. A process on the host can also hide its sockets later.
    */
   #useDeclaredPorts(): void {
-    if (this.#found.size > 0) return;
+    const hasOwnNetwork = this.#holder.network.address !== undefined;
+    if (this.#found.size > 0 || (this.#wasReadable && hasOwnNetwork)) return;
     const ports = this.#expected.isInit ? [] : listDeclaredPorts(this.#holder);
     this.network = describeNetwork(this.#holder, ports);
   }

@@ -105,6 +105,13 @@ t.test("if sockets are unreadable, reports the declared ports and waits for none
   matchWhole(t, await after(0), { health: "none", network: { tcp: [80] } });
 });
 
+t.test("a container that exits before it has listened is never reported with a port", async (t) => {
+  const { kernel, after } = await start(t);
+  t.strictSame((await after(200)).network?.tcp, []);
+  kernel.open = undefined;
+  t.strictSame((await after(500)).network?.tcp, []);
+});
+
 const checks = {
   "its check": { template: { healthCheck: { ...healthCheck, retries: 100, intervalMs: 200 } } },
   "its served port": { ingress: [{ host: "shop.test", port: 80, path: "/" }] },
