@@ -172,6 +172,7 @@ class MergePlanner {
     if (isSame(desired, base) || isSame(desired, found)) {
       if (found?.kind !== desired.kind || hasSameAttributes(entry, found)) return;
       this.steps.push({ kind: "adjust", entry: { ...entry, content: found.content } });
+      this.#found.set(path, { ...found, mode: entry.mode, uid: entry.uid, gid: entry.gid });
       return;
     }
     const missingParents = ancestorsOf(path).filter(
@@ -189,8 +190,13 @@ class MergePlanner {
     const { base, desired } = this.#sides;
     const [entry, found] = [desired.get(path), this.#found.get(path)];
     if (entry === undefined) return undefined;
-    if (found !== undefined && base.has(path))
-      return this.#keepsOwners ? { ...entry, uid: found.uid, gid: found.gid } : entry;
+    if (found !== undefined && base.has(path)) {
+      // Git stores no modes of directories, so those of another clone mean nothing either.
+      const { mode } = found.kind === "directory" && entry.kind === "directory" ? found : entry;
+      return this.#keepsOwners ? { ...entry, mode, uid: found.uid, gid: found.gid } : entry;
+    }
+    const isFirstSync = base.size <= 1 && !this.#sides.found.get("")?.children;
+    if (isFirstSync) return entry;
     const parent = parentOf(path);
     const [local, actual] = [desired.get(parent), this.#found.get(parent)];
     const inherits = path !== "" && local && actual && base.has("") && hasSameOwner(entry, local);

@@ -24,8 +24,14 @@ function merge(desired: readonly string[], present: readonly string[]) {
     { base: list(...synced), desired: list(...desired), found },
     () => false,
   );
-  return steps.map(({ kind, entry }) => `${kind} ${entry.path}:${entry.uid}`);
+  return steps.map(describe);
 }
+
+function describe({ kind, entry }: ReturnType<typeof planMerge>["steps"][number]): string {
+  return `${kind} ${entry.path}:${entry.uid}`;
+}
+
+const isPut = (step: string) => step.startsWith("put");
 
 const synced = [":1", "conf:1:a", "uploads:1"];
 const otherClone = [":2", "conf:2:a", "uploads:2"];
@@ -51,4 +57,21 @@ t.test("an owner is changed where the application has not written", async (t) =>
   t.strictSame(merge([":2", "conf:2:b", "added:2:x", "uploads:2"], interrupted), [
     "adjust uploads:2",
   ]);
+});
+
+t.test("a new path has its local owner, unless its directory keeps another", async (t) => {
+  const added = ["put more:2", "put more/a:2"];
+  t.strictSame(merge([...otherClone, "more:2", "more/a:2:x"], synced).filter(isPut), added);
+  for (const owner of [0, 33]) {
+    const sides = { base: list(":0"), desired: list(":2", "more:2", "more/a:2:x") };
+    const found = new Map([["", { ...defaultDirectory(""), uid: owner, children: 0 }]]);
+    const { steps } = planMerge({ ...sides, found }, () => false);
+    t.strictSame(steps.map(describe).filter(isPut), added, `in a new volume of ${owner}`);
+  }
+});
+
+t.test("another clone changes no directory's mode once the application has written", async (t) => {
+  const open = { ...defaultDirectory(""), uid: 1, mode: 0o777 };
+  const sides = { base: new Map([["", open]]), found: new Map([["", { ...open, children: 1 }]]) };
+  t.strictSame(planMerge({ ...sides, desired: list(":2") }, () => false).steps, []);
 });
