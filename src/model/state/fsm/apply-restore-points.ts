@@ -213,6 +213,21 @@ export function recordReturn(before: ClusterState, restore: Restore) {
   return restore.data.some(({ point }) => point) ? resumeRollbacks(state, restore) : state;
 }
 
+/** A restore was undone, so the releases that came with it have left nothing in the data. */
+export function withoutEffectOnData(state: ClusterState, { id }: Restore): ClusterState {
+  let next = state;
+  for (const [namespace, history] of state.releases ?? []) {
+    if (!history.some(({ restore }) => restore === id)) continue;
+    const cleared = history.map((release) => {
+      const { restore, members, ...rest } = release;
+      if (restore !== id) return release;
+      return { ...rest, members: members.map(({ changesData: _undone, ...member }) => member) };
+    });
+    next = { ...next, releases: withEntry(next.releases ?? new Map(), namespace, cleared) };
+  }
+  return next;
+}
+
 /** An old version that has failed on the newer data gets another chance on its own. */
 function resumeRollbacks(state: ClusterState, { databases, clients }: Restore): ClusterState {
   let { services } = state;

@@ -17,7 +17,7 @@ import { isMigration } from "../migrations.ts";
 import { isReturnDue, listUnsettled } from "../restore-points/progress.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { beginReplacing, endReplacing, findUnavailableData } from "./apply-replaced-data.ts";
-import { recordReturn } from "./apply-restore-points.ts";
+import { recordReturn, withoutEffectOnData } from "./apply-restore-points.ts";
 import { controlService } from "./apply-service-control.ts";
 import type { Command } from "./command.ts";
 
@@ -79,7 +79,7 @@ function advance(
   if (begins) next = beginReplacing(next, restore);
   if (!hasEnded) return accepted(next);
   next = restore.isReverted
-    ? repeatLostMigrations(next, restore, nowMs)
+    ? repeatLostMigrations(withoutEffectOnData(next, restore), restore, nowMs)
     : recordReturn(next, restore);
   return accepted(endReplacing(next, restore, nowMs));
 }

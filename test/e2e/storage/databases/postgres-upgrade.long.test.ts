@@ -186,6 +186,7 @@ create event trigger hide on ddl_command_end execute function hide();`);
       t.match((await cluster.type("skein up", {})).output, `continue it with \`skein ${upgrade}\``);
       await cluster.must("skein volume restore shop_data --abort");
       await check(t, 15);
+      t.notMatch(await cluster.must("skein rollback --to 1 --dry-run 2>&1"), "has run on the data");
     });
   }
 
