@@ -8,7 +8,7 @@ export const plantedRestoreBugs: readonly PlantedStorageBug[] = [
     section: "schema",
     seeds: 200,
     file: "features/backups/restore-plan/services.ts",
-    find: "migrations: planMigrations(state, store, period).repeated,",
+    find: "migrations: returnsImages(restore) ? [] : planMigrations(state, store, period).repeated,",
     replace: "",
   },
   {
@@ -72,8 +72,8 @@ export const plantedRestoreBugs: readonly PlantedStorageBug[] = [
     section: "schema",
     seeds: 400,
     file: "model/state/fsm/apply-restores.ts",
-    find: "if (restore.isReverted) next = repeatLostMigrations(next, restore, nowMs);",
-    replace: "",
+    find: "repeatLostMigrations(withoutEffectOnData(next, restore), restore, nowMs)",
+    replace: "withoutEffectOnData(next, restore)",
   },
   {
     name: "dumps a database whose clients still run",

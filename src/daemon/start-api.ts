@@ -4,7 +4,7 @@ import { RequestLimiter } from "../api/server/io/request-limiter.ts";
 import { backupHandlers } from "../automation/cluster-backup/backup-handlers.ts";
 import { clusterBackupHandlers } from "../automation/cluster-backup/cluster-backup-handlers.ts";
 import { automationBackupHandlers } from "../automation/cluster-backup/io/automation-backup-handlers.ts";
-import { startDataReturn } from "../automation/data-return/start-data-return.ts";
+import { startDataReturn } from "../automation/data-return/io/start-data-return.ts";
 import { startGitops } from "../automation/gitops/io/start-gitops.ts";
 import { startAlertRecorder } from "../features/alerts/start-recorder.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";

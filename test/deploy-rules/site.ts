@@ -1,7 +1,7 @@
 // A host and its present cluster, with the operations that are the same for every way to deploy.
 
 import type { ApiClient } from "../../src/api/client/client.ts";
-import { createLocalClient } from "../../src/automation/local-client/local-client.ts";
+import { createLocalClient } from "../../src/automation/local-client/io/local-client.ts";
 import { prepareRestore } from "../../src/cli/backup/restore-state.ts";
 import { parseBackup, serializeBackup } from "../../src/client/backup/backup-format.ts";
 import { saveBlobs } from "../../src/client/backup/backup-synced-files.ts";

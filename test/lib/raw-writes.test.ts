@@ -26,7 +26,17 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/automation/gitops/charts/io/download-charts.ts": [2, "a temporary checkout"],
   "src/features/volumes/io/databases/assemble-tree.ts": [4, "a temporary copy for a backup"],
   "src/features/volumes/io/databases/copy-attributes.ts": [1, "a temporary copy for a backup"],
-  "src/features/volumes/io/databases/file-mirror.ts": [2, "a temporary copy for a backup"],
+  "src/features/volumes/io/databases/file-mirror.ts": [
+    4,
+    "a copy that is temporary, or synced whole",
+  ],
+  "src/features/volumes/io/databases/lasting-copy.ts": [1, "a scratch directory"],
+  "src/features/backups/io/release-data/point-store.ts": [
+    3,
+    "a probe, and a link that is made again",
+  ],
+  "src/features/backups/io/release-data/restore-copy.ts": [2, "a download that a restore repeats"],
+  "src/features/backups/io/release-data/save-session.ts": [1, "synced with the finished copy"],
   "src/features/volumes/io/databases/link-files.ts": [2, "temporary links for a backup"],
   "src/features/volumes/io/databases/link-mirror.ts": [4, "temporary links for a backup"],
   "src/features/volumes/io/databases/mirror-thread.ts": [1, "a temporary copy for a backup"],

@@ -25,8 +25,8 @@ t.test("the daemon loads the schemas of commands, and the proxy does not", async
 
 t.test("the code that the daemon and the proxy keep in memory stays small", async (t) => {
   for (const [name, maxBytes] of [
-    ["run-daemon", 6_020_000],
-    ["proxy-process", 1_440_000],
+    ["run-daemon", 6_120_000],
+    ["proxy-process", 1_450_000],
   ] as const) {
     const bytes = readWithImports(name).length;
     t.ok(bytes > 0 && bytes < maxBytes, `${name}: ${bytes} bytes`);

@@ -3,6 +3,7 @@
 import { escapeControls } from "../../lib/escape-controls.ts";
 import { hashText } from "../../lib/text-hash.ts";
 import type { PublicAlert } from "../../model/state/automation/receiver.ts";
+import { findDataRollback } from "../../model/state/restore-points/describe.ts";
 import {
   type ActiveAlert,
   type AlertReason,
@@ -70,8 +71,15 @@ export function toPublicAlert(alert: ActiveAlert): PublicAlert {
     object: isLeaders ? "cluster" : alert.object,
     namespace,
     sinceMs,
-    summary: toSummary(text),
+    summary: withWayBack(toSummary(text), findDataRollback(alert.remedy)),
   };
+}
+
+/** Nobody watches an automatic update. The command has only a number and the namespace. */
+function withWayBack(summary: string, command: string | undefined): string {
+  if (command === undefined) return summary;
+  const wayBack = ` If the old version fails on the newer data: ${command}`;
+  return summary.slice(0, maxSummaryLength - wayBack.length).toWellFormed() + wayBack;
 }
 
 export type Advice = {

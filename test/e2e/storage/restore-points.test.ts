@@ -65,9 +65,8 @@ t.test("an update is undone with its data", { skip, timeout }, async (t) => {
   await t.test("after it has succeeded, and that is undone too", undoTwice);
 
   await t.test("with the command that `up` and the alert name, if it has served", async (t) => {
-    const { status, output } = await up(4);
-    const [command = "false"] = /skein rollback --to \d+ --data .*/.exec(output) ?? [];
-    t.equal(status, 1);
+    const command = "skein rollback --to 5 --data -n plain";
+    t.match(await up(4), { status: 1, output: command });
     await cluster.untilPrinted("skein status --json || true", new RegExp(command));
     t.notMatch(await cluster.must(`${command} --yes`), "paused");
     t.equal(await read(), "3 a b");

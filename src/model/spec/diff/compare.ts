@@ -139,7 +139,7 @@ function flattenSpec(spec: ServiceSpec): Map<string, string> {
   set("update", { ...spec.update, strategy: undefined, ...renderStrategy(spec) });
   set("failed update of the database", spec.rollsBackDatabase && "rolls back");
   set("newer images", spec.autoUpdate && "are deployed automatically");
-  set("restore points", spec.skipsRestorePoint && "are off");
+  set("x-restore-point", spec.skipsRestorePoint && "false");
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);

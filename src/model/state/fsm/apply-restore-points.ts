@@ -213,15 +213,19 @@ export function recordReturn(before: ClusterState, restore: Restore) {
   return restore.data.some(({ point }) => point) ? resumeRollbacks(state, restore) : state;
 }
 
-/** A restore was undone, so the releases that came with it have left nothing in the data. */
-export function withoutEffectOnData(state: ClusterState, { id }: Restore): ClusterState {
+/** The releases that came with an undone restore have changed no data, and are no rollback's target. */
+export function withoutEffectOnData(
+  state: ClusterState,
+  { id }: Pick<Restore, "id">,
+): ClusterState {
   let next = state;
   for (const [namespace, history] of state.releases ?? []) {
     if (!history.some(({ restore }) => restore === id)) continue;
     const cleared = history.map((release) => {
       const { restore, members, ...rest } = release;
       if (restore !== id) return release;
-      return { ...rest, members: members.map(({ changesData: _undone, ...member }) => member) };
+      const unmarked = members.map(({ changesData: _undone, ...member }) => member);
+      return { ...rest, members: unmarked, outcome: "superseded" as const };
     });
     next = { ...next, releases: withEntry(next.releases ?? new Map(), namespace, cleared) };
   }

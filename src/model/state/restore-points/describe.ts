@@ -28,6 +28,11 @@ export function describeWayBack(namespace: string, target: number, sources: Data
   return `To return to release ${target} with its data of ${formatIsoTime(atMs)}: skein rollback --to ${target} --data -n ${namespace}`;
 }
 
+/** The command in a text of {@link describeWayBack}. */
+export function findDataRollback(text: string): string | undefined {
+  return /skein rollback --to \d+ --data -n [\w.-]+$/.exec(text)?.[0];
+}
+
 /** The release before the first one that gave a service a later version which can change data. */
 export function findReleaseBeforeUpdate(state: ClusterState, service: Service) {
   const { namespace, name } = service.spec;

@@ -1,11 +1,14 @@
 // Finds the data that belongs to an earlier release.
 
+import { serviceKey } from "../../../lib/index.ts";
 import { listReplacedData, type ReplacedData } from "../backups/replaced-data.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { isUpdate, releasesOf } from "../releases/release.ts";
 import type { Release } from "../releases/release-record.ts";
+import { nodeName } from "../task-name.ts";
 import { findRestorePoint, hasRunOnData } from "./progress.ts";
 import type { RestorePoint } from "./records.ts";
+import { listChangeableData } from "./release-data.ts";
 
 export type DataSources = {
   /** The later releases whose versions have run on the present data, oldest first. */
@@ -36,11 +39,15 @@ export function findDataSources(state: ClusterState, namespace: string, target: 
   let gap: Release | undefined;
   for (const release of releases) {
     const point = findRestorePoint(state, release.data?.id);
-    const kept = listReplacedData(state).filter(({ id }) => id === release.restore);
-    if (point === undefined && kept.length === 0) gap ??= release;
-    const data = point?.data.filter(({ volume, nodeId }) =>
-      take(volume, state.nodes.get(nodeId)?.name ?? nodeId),
+    const kept = listReplacedData(state).filter(
+      // A deploy may name any id.
+      ({ id, scope, service }) =>
+        id === release.restore && (scope === namespace || service?.startsWith(`${namespace}/`)),
     );
+    const isCovered = () =>
+      taken.size > 0 && listPlaces(state, namespace, release).isSubsetOf(taken);
+    if (point === undefined && kept.length === 0 && !isCovered()) gap ??= release;
+    const data = point?.data.filter(({ volume, nodeId }) => take(volume, nodeName(state, nodeId)));
     if (point && data?.length) points.push({ ...point, data });
     const first = kept.filter(({ volume, node }) => take(volume, node));
     // A restore brings back what only one other has replaced.
@@ -54,13 +61,26 @@ export function findDataSources(state: ClusterState, namespace: string, target: 
   return { releases, gap, points, replaced, unsaved: [...unsaved] } satisfies DataSources;
 }
 
+/** What the members of a release can change now, each as `NODE VOLUME`. */
+function listPlaces(state: ClusterState, namespace: string, { members, restore }: Release) {
+  const services = members
+    .filter(({ changesData }) => changesData || restore !== undefined)
+    .flatMap(({ name }) => state.services.get(serviceKey(namespace, name)) ?? []);
+  const data = listChangeableData(state, services);
+  return new Set(data.map(({ nodeId, volume }) => `${nodeName(state, nodeId)} ${volume}`));
+}
+
 function toVolume({ volume }: { readonly volume: string }): string {
   return volume;
 }
 
 function listChanges(history: readonly Release[], target: number): readonly Release[] {
   const later = history.filter(({ number }) => number > target);
-  const returned = later.findLastIndex(({ restore, source }) => restore && source === target);
+  // The undo of an undo names the first return as its source.
+  const returns = new Set([target]);
+  for (const { restore, source, number } of later)
+    if (restore && source !== undefined && returns.has(source)) returns.add(number);
+  const returned = later.findLastIndex(({ number }) => returns.has(number));
   return later.slice(returned + 1).filter((release) => release.restore || hasRunOnData(release));
 }
 

@@ -234,6 +234,7 @@ const otherFields = {
     /(?:VolumeBackup|Restore) body\.(?:id|replica|lineage|snapshots\.id|kept\.group)$/,
   "selects among the data of a checked restore or project":
     /^advanceRestore body\.saved\.|^beginRestore body\.confirmedIds$|^removeReplacedData params\.id$/,
+  "counts only for a restore of the deploy's own services": /^applyServices query\.restore$/,
   "names a node": /\.(?:node|kill|remove|drain|resume)$|(?:Volume|Storage) body\.(?:to|from)$/,
   "is content, or its digest": /\.(?:digests?|diffId|commit|commit\.id|data|labels|platform)$/,
   "is sent to a registry with the caller's own login": /^checkLogin |^isImageServed query\.image$/,
@@ -250,12 +251,11 @@ const requests = await Promise.all(
         contract[part] ? [{ part, schema: toJsonSchema(contract[part]) }] : [],
       );
       const all = parts.flatMap(({ part, schema }) => listFields(schema, [part]));
-      const takesSpecs = all.some(([path]) => path === "body.services.template.image");
+      const specField = ["services", "upgrade"].find((field) =>
+        all.some(([path]) => path === `body.${field}.template.image`),
+      );
       const fields = all
-        .filter(
-          ([path, schema]) =>
-            isFreeText(schema) && !(takesSpecs && path.startsWith("body.services.")),
-        )
+        .filter(([path, schema]) => isFreeText(schema) && !path.startsWith(`body.${specField}.`))
         .map(([path]) => ({
           path,
           pick: namingFields.find(([pattern]) => pattern.test(`${name} ${path}`))?.[1],
@@ -274,7 +274,7 @@ const requests = await Promise.all(
           ]),
         );
       };
-      return { name, fields, takesSpecs, build };
+      return { name, fields, specField, build };
     }),
 );
 
@@ -313,10 +313,11 @@ async function verdictsOn(fixture: AdmissionFixture, spec: ServiceSpec): Promise
   if (spec.ports.some(({ among }) => among)) return [fixture.commit(put(spec))];
   const routeVerdicts = requests
     // A takeover plan runs nothing, and looks up none of these names for such a token.
-    .filter(({ name, takesSpecs }) => takesSpecs && name !== "planTakeover")
-    .map(({ name, build }) =>
-      fixture.request(name, { ...build(), body: { ...build()["body"], services: [spec] } }),
-    );
+    .filter(({ name, specField }) => specField && name !== "planTakeover")
+    .map(({ name, specField, build }) => {
+      const specs = specField === "upgrade" ? { upgrade: spec } : { services: [spec] };
+      return fixture.request(name, { ...build(), body: { ...build()["body"], ...specs } });
+    });
   return [...(await Promise.all(routeVerdicts)), fixture.commit(put(spec))];
 }
 

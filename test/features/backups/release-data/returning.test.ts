@@ -5,10 +5,13 @@ import {
   selectRelease,
   toRestoredData,
 } from "../../../../src/features/backups/restore-plan/release-data.ts";
+import { toPublicAlert } from "../../../../src/features/notifications/public-alert.ts";
 import { assert, serviceKey } from "../../../../src/lib/index.ts";
+import { withoutEffectOnData } from "../../../../src/model/state/fsm/apply-restore-points.ts";
 import { describeNewerData } from "../../../../src/model/state/restore-points/describe.ts";
 import { findDefaultTarget } from "../../../../src/model/state/restore-points/find-sources.ts";
 import { isReturnDue } from "../../../../src/model/state/restore-points/progress.ts";
+import { compileProject } from "../../../scheduler/fake-project.ts";
 import { AlertHarness } from "../../alerts/alert-harness.ts";
 import { db, notes, SavingProject, web } from "./saving-project.ts";
 
@@ -109,6 +112,29 @@ t.test("each volume returns from the first later release that has run on it", as
   t.throws(() => select(1), /No restore point from before release 2 is kept/);
 });
 
+t.test("a release without a point blocks only the data that no earlier one has", async (t) => {
+  await using project = new SavingProject();
+  const declines = "x-restore-point: false";
+  await project.up({ db: db(), web: web("1"), notes: notes("1") });
+  await project.up({ db: db(), web: web("2"), notes: notes("1") });
+  await project.up({ db: db(), web: web("3", declines), notes: notes("1") });
+  t.equal(selectRelease(project.state, "shop", 1).points.length, 1);
+  await project.up({ db: db(), web: web("3", declines), notes: notes("2", declines) });
+  t.throws(() => selectRelease(project.state, "shop", 1), /from before release 4 is kept/);
+});
+
+t.test("the release of an undone upgrade is no target, and has not run on the data", async (t) => {
+  await using project = new SavingProject();
+  await project.up({ db: db("15") });
+  const specs = compileProject({ db: db("18") });
+  project.submit({ kind: "put_services", specs, release: { restore: "r1" }, nowMs: project.now });
+  await project.pass(15_000);
+  project.state = withoutEffectOnData(project.state, { id: "r1" });
+  t.equal(describeNewerData(project.state, "shop", 1), undefined);
+  await project.up({ db: db("18.1") });
+  t.equal(findDefaultTarget(project.state, "shop"), 1);
+});
+
 t.test("attempts at a repair do not push out the point from before the fault", async (t) => {
   await using project = new SavingProject();
   await project.up({ db: db(), web: web("1") });
@@ -132,8 +158,10 @@ t.test(
     assert(service, "web is deployed");
     const paused = { ...service, rollout: "paused", pauseCause: "failed" } as const;
     project.state = { ...project.state, services: new Map(services).set(key, paused) };
-    const remedies = new AlertHarness(project).query().map(({ remedy }) => remedy);
-    t.match(remedies.join(), "skein rollback --to 1 --data -n shop");
+    const alerts = new AlertHarness(project).query();
+    const command = "skein rollback --to 1 --data -n shop";
+    t.match(alerts.map(({ remedy }) => remedy).join(), command);
+    t.match(alerts.map((alert) => toPublicAlert(alert).summary).join(), command);
     const [point] = project.state.restorePoints ?? [];
     assert(point, "the release has a restore point");
     const restore = {

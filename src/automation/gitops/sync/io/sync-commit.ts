@@ -8,7 +8,7 @@ import {
   maxSourceResources,
 } from "../../../../model/state/automation/source-inventory.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import { type ClientDeps, createLocalClient } from "../../../local-client/local-client.ts";
+import { type ClientDeps, createLocalClient } from "../../../local-client/io/local-client.ts";
 import { RenderError } from "../../render/rendered.ts";
 import { SyncProgress } from "../sync-progress.ts";
 import type { ApplyRequest, SyncRequest, SyncResult } from "../sync-request.ts";

@@ -1,16 +1,16 @@
-import type { ApiClient } from "../../api/client/client.ts";
-import type { DeployContext } from "../../api/client/deploy-context.ts";
-import { loadContract } from "../../api/contract/io/route-index.ts";
-import { ApiError } from "../../api/contract/problem.ts";
-import type { RouteName } from "../../api/contract/routes.ts";
-import { formatValidationError } from "../../api/contract/validation-errors.ts";
-import { type RecordAudit, withAuditLog } from "../../api/server/audit.ts";
-import { handlerEntries } from "../../api/server/handler.ts";
-import { type DiscoverOwners, Guard } from "../../api/server/rbac/guard.ts";
-import { type Abortable, assert } from "../../lib/index.ts";
-import type { Grant } from "../../model/state/index.ts";
-import type { NodeContext } from "../../node/context.ts";
-import type { FactsSource } from "../../node/facts.ts";
+import type { ApiClient } from "../../../api/client/client.ts";
+import type { DeployContext } from "../../../api/client/deploy-context.ts";
+import { loadContract } from "../../../api/contract/io/route-index.ts";
+import { ApiError } from "../../../api/contract/problem.ts";
+import type { RouteName } from "../../../api/contract/routes.ts";
+import { formatValidationError } from "../../../api/contract/validation-errors.ts";
+import { type RecordAudit, withAuditLog } from "../../../api/server/audit.ts";
+import { handlerEntries } from "../../../api/server/handler.ts";
+import { type DiscoverOwners, Guard } from "../../../api/server/rbac/guard.ts";
+import { type Abortable, assert } from "../../../lib/index.ts";
+import type { Grant } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { FactsSource } from "../../../node/facts.ts";
 
 export type ClientDeps = FactsSource & {
   readonly content: Pick<NodeContext["content"], "put">;

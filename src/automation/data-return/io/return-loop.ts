@@ -1,17 +1,17 @@
 // Restores the data of a failed release on which no version has served, as a user would. The
 // scheduler takes the services back afterwards. See docs/design/storage.md#restore-points.
 
-import { RestoreRun } from "../../client/restore/restore-run.ts";
-import { limitCause } from "../../features/backups/release-data/save-steps.ts";
-import { type Abortable, messageOf, selectChanges, startController } from "../../lib/index.ts";
-import { dataReturnAuthor } from "../../model/state/authority.ts";
+import { RestoreRun } from "../../../client/restore/restore-run.ts";
+import { limitCause } from "../../../features/backups/release-data/save-steps.ts";
+import { type Abortable, messageOf, selectChanges, startController } from "../../../lib/index.ts";
+import { dataReturnAuthor } from "../../../model/state/authority.ts";
 import {
   isReturnDue,
   listUnsettled,
   type ReleaseWithData,
-} from "../../model/state/restore-points/progress.ts";
-import type { NodeContext } from "../../node/context.ts";
-import { type ClientDeps, createLocalClient } from "../local-client/local-client.ts";
+} from "../../../model/state/restore-points/progress.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { type ClientDeps, createLocalClient } from "../../local-client/io/local-client.ts";
 
 type Deps = ClientDeps & Pick<NodeContext, "state" | "submit" | "clock" | "logger">;
 
