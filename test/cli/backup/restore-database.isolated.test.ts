@@ -181,10 +181,10 @@ t.test("after a failed update, image and data return together or not at all", as
   const { addBackup, restore, starts, world, deploy, directoryOf, rowsOf, context } = cluster;
   const damaged = addBackup("shop_data", { ...saved, rows: "damaged" });
   const id = addBackup("shop_data", saved);
-  deploy(project("shop").replace("postgres:17", "postgres:bad"));
   const point = { kind: "backup", id, image: "postgres:17", atMs: world.now } as const;
   const result = { ...point, index: world.state.index };
   world.submit({ kind: "record_restore_point", name: "shop_data", nodeId: context.self, result });
+  deploy(project("shop").replace("postgres:17", "postgres:bad"));
   const findDatabase = () => world.state.services.get(serviceKey("shop", "db"));
   await whenCell(context.state, () => findDatabase()?.pauseCause === "failed", context);
   writeFiles(directoryOf("shop_data"), { rows: "converted" });
