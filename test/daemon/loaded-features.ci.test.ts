@@ -16,10 +16,11 @@ const maxFiles: Readonly<Record<string, number>> = {
   alerts: 40,
   audit: 13,
   autoscale: 12,
-  backups: 8,
+  backups: 11,
   capacity: 2,
   certificates: 18,
   "cluster-backup": 8,
+  "data-return": 1,
   diagnostics: 27,
   events: 30,
   exec: 4,
@@ -49,7 +50,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   shutdown: 8,
   takeover: 6,
   upgrade: 19,
-  volumes: 29,
+  volumes: 30,
   watch: 2,
 };
 

@@ -3,7 +3,7 @@
 import type { PublicAlert } from "../../model/state/automation/receiver.ts";
 import { AlertEvaluator, type SharedInputs, toLeaderInputs } from "../alerts/index.ts";
 import type { AlertChanges } from "./outbox.ts";
-import { toPublicAlert } from "./public-alert.ts";
+import { toPublicAlert, withWayBack } from "./public-alert.ts";
 
 /** Longer than the restart of a daemon. */
 const fireAfterMs = 10_000;
@@ -39,7 +39,8 @@ export class AlertTracker {
       isPeriodic: true,
     });
     const active = new Map<string, PublicAlert>();
-    for (const alert of evaluation.alerts.map(toPublicAlert)) active.getOrInsert(alert.id, alert);
+    for (const alert of evaluation.alerts.map(toPublicAlert))
+      active.getOrInsert(alert.id, withWayBack(cluster.state, alert));
     const track = (alert: PublicAlert) =>
       this.#tracked.getOrInsert(alert.id, { alert, firstSeenMs: monotonicMs });
     const firing = [...active.values()].filter(

@@ -1,8 +1,10 @@
 // Decides what part of an alert leaves the cluster, and which alerts count as one.
 
 import { escapeControls } from "../../lib/escape-controls.ts";
+import type { ServiceKey } from "../../lib/index.ts";
 import { hashText } from "../../lib/text-hash.ts";
 import type { PublicAlert } from "../../model/state/automation/receiver.ts";
+import type { ClusterState } from "../../model/state/index.ts";
 import { findDataRollback } from "../../model/state/restore-points/describe.ts";
 import {
   type ActiveAlert,
@@ -71,15 +73,19 @@ export function toPublicAlert(alert: ActiveAlert): PublicAlert {
     object: isLeaders ? "cluster" : alert.object,
     namespace,
     sinceMs,
-    summary: withWayBack(toSummary(text), findDataRollback(alert.remedy)),
+    summary: toSummary(text),
   };
 }
 
-/** Nobody watches an automatic update. The command has only a number and the namespace. */
-function withWayBack(summary: string, command: string | undefined): string {
-  if (command === undefined) return summary;
+/** Adds the command that returns the data of a failed update, which nobody may have watched. */
+export function withWayBack(state: ClusterState, alert: PublicAlert): PublicAlert {
+  if (alert.reason !== "update_failed" && alert.reason !== "update_rolled_back") return alert;
+  const service = state.services.get(alert.object.slice("service/".length) as ServiceKey);
+  const command = service && findDataRollback(state, service);
+  if (command === undefined) return alert;
   const wayBack = ` If the old version fails on the newer data: ${command}`;
-  return summary.slice(0, maxSummaryLength - wayBack.length).toWellFormed() + wayBack;
+  const summary = alert.summary.slice(0, maxSummaryLength - wayBack.length).toWellFormed();
+  return { ...alert, summary: summary + wayBack };
 }
 
 export type Advice = {

@@ -25,12 +25,11 @@ export function describeWayBack(namespace: string, target: number, sources: Data
   if (gap !== undefined)
     return `No restore point from before release ${gap.number} is kept, so only a backup can return the data.`;
   const atMs = Math.min(...[...points, ...replaced].map((source) => source.atMs));
-  return `To return to release ${target} with its data of ${formatIsoTime(atMs)}: skein rollback --to ${target} --data -n ${namespace}`;
+  return `To return to release ${target} with its data of ${formatIsoTime(atMs)}: ${formatDataRollback(namespace, target)}`;
 }
 
-/** The command in a text of {@link describeWayBack}. */
-export function findDataRollback(text: string): string | undefined {
-  return /skein rollback --to \d+ --data -n [\w.-]+$/.exec(text)?.[0];
+function formatDataRollback(namespace: string, target: number): string {
+  return `skein rollback --to ${target} --data -n ${namespace}`;
 }
 
 /** The release before the first one that gave a service a later version which can change data. */
@@ -47,11 +46,25 @@ export function findReleaseBeforeUpdate(state: ClusterState, service: Service) {
 }
 
 /** For a service that is, or was to be, on the old side of a release while its data is not. */
-export function describeDataLeftBehind(state: ClusterState, { spec }: Service) {
-  const { namespace } = spec;
+export function describeDataLeftBehind(state: ClusterState, service: Service) {
+  const target = findOwnSide(state, service);
+  return target === undefined
+    ? undefined
+    : describeNewerData(state, service.spec.namespace, target);
+}
+
+/** The command that returns such data, if it is kept. */
+export function findDataRollback(state: ClusterState, service: Service): string | undefined {
+  const { namespace } = service.spec;
+  const target = findOwnSide(state, service);
+  if (target === undefined) return undefined;
+  const { releases, gap } = findDataSources(state, namespace, target);
+  return releases.length > 0 && !gap ? formatDataRollback(namespace, target) : undefined;
+}
+
+function findOwnSide(state: ClusterState, { spec }: Service): number | undefined {
   const release = findMembership(state, serviceKeyOf(spec))?.release;
   if (release === undefined) return undefined;
   const hasFailed = release.outcome === "rolled_back" || release.outcome === "failed";
-  const target = hasFailed ? findOldSide(state, namespace, release.number)?.number : release.source;
-  return target === undefined ? undefined : describeNewerData(state, namespace, target);
+  return hasFailed ? findOldSide(state, spec.namespace, release.number)?.number : release.source;
 }

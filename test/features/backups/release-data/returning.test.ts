@@ -5,7 +5,7 @@ import {
   selectRelease,
   toRestoredData,
 } from "../../../../src/features/backups/restore-plan/release-data.ts";
-import { toPublicAlert } from "../../../../src/features/notifications/public-alert.ts";
+import { toPublicAlert, withWayBack } from "../../../../src/features/notifications/public-alert.ts";
 import { assert, serviceKey } from "../../../../src/lib/index.ts";
 import { withoutEffectOnData } from "../../../../src/model/state/fsm/apply-restore-points.ts";
 import { describeNewerData } from "../../../../src/model/state/restore-points/describe.ts";
@@ -161,7 +161,8 @@ t.test(
     const alerts = new AlertHarness(project).query();
     const command = "skein rollback --to 1 --data -n shop";
     t.match(alerts.map(({ remedy }) => remedy).join(), command);
-    t.match(alerts.map((alert) => toPublicAlert(alert).summary).join(), command);
+    const sent = alerts.map((alert) => withWayBack(project.state, toPublicAlert(alert)));
+    t.match(sent.map(({ summary }) => summary).join(), command);
     const [point] = project.state.restorePoints ?? [];
     assert(point, "the release has a restore point");
     const restore = {
